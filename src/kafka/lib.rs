@@ -10,6 +10,9 @@
 //! | [`client`] | producer, consumer, admin client |
 //!
 //! Programs import these modules from the crate `tribunal`.
+//!
+//! The head of each folder says where it is tested, by paths from the root of the repository. `tests/README.md` is the map of all
+//! tests.
 
 pub mod broker;
 pub mod client;

@@ -26,6 +26,10 @@
 //! Source: Kafka's `BrokerServer`, `KafkaApis`, `ReplicaManager`. Called by: `node`.
 //!
 //! Not modelled: several listeners, quotas, fetch sessions (KIP-227), request queues and threads.
+//!
+//! Tests: situations in `tests/machines/golden/replica-cluster`, `tests/machines/golden/recovery_broker`,
+//! `tests/machines/cluster.rs`, `tests/machines/broker_keeping.rs`; laws in `tests/machines/properties/metadata_log.rs`,
+//! `tests/machines/properties/view.rs`.
 
 pub mod alter_partition;
 mod auto_topics;

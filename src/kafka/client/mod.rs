@@ -15,6 +15,9 @@
 //! | the commands of an admin | [`admin`], then `deletion`, `group_operation`, `answer` |
 //!
 //! Invariant: a client knows only what brokers have answered. If an answer is missing, the outcome of the request is unknown.
+//!
+//! Tests: situations in `tests/machines/golden/client`; laws in `tests/machines/properties/producer.rs`,
+//! `tests/machines/properties/consumer.rs`; against Apache Kafka in `tests/machines/partitioner.rs`, `tests/runs/as_kafka.rs`.
 
 mod accumulator;
 pub mod admin;

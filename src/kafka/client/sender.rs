@@ -9,6 +9,9 @@
 //!
 //! Source: Kafka's `Sender`; KIP-91, KIP-951. Called by: producer. The outcomes of attempts are in [`outcome`], the identity of an
 //! idempotent producer in [`identity`].
+//!
+//! Tests: situations in `tests/machines/golden/client`; laws in `tests/machines/properties/producer.rs`; transactions in
+//! `tests/runs/transactions_as_kafka.rs`, `tests/runs/refused_batch.rs`.
 
 mod identity;
 mod outcome;

@@ -77,6 +77,7 @@ impl Handler<BrokerHeartbeatRequest> for Controller {
 }
 
 impl Controller {
+    /// Tests: `tests/machines/golden/controller/a_silent_broker_is_fenced.script`.
     pub(super) fn fence_silent_brokers(&mut self, cx: &mut Context<'_>) {
         while let Some(broker) = self.sessions.pop_expired(cx) {
             let records = decide_fencing(&self.basis(), broker);

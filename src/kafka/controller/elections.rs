@@ -169,6 +169,8 @@ impl<'a> Electorate<'a> {
         (change != PartitionChange::nothing(partition)).then_some(change)
     }
 
+    // Tests: `tests/machines/golden/controller/an_eligible_leader_replica_is_elected.script`,
+    // `tests/machines/golden/controller/unclean_election.script`.
     // ANCHOR: elect
     fn elect(
         &self,

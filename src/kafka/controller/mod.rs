@@ -19,6 +19,9 @@
 //! Source: KIP-500, KIP-631; Kafka's `QuorumController`.
 //!
 //! Called by: [`crate::node`].
+//!
+//! Tests: situations in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum`; laws in
+//! `tests/machines/properties/controller.rs`.
 
 mod activation;
 mod admin;

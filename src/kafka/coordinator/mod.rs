@@ -20,6 +20,9 @@
 //! Transactions have a coordinator of their own: [`transaction`].
 //!
 //! Not modelled: share groups, streams groups, quotas.
+//!
+//! Tests: situations in `tests/machines/golden/groups`, `tests/machines/golden/consumer_group`; laws in
+//! `tests/machines/properties/groups.rs`.
 
 mod admin;
 pub mod assignor;

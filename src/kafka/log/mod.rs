@@ -26,6 +26,9 @@
 //! Called by: replica (partitions), raft (the metadata log), broker (checkpoints).
 //!
 //! Not modelled: the transaction index, which follows from the markers.
+//!
+//! Tests: situations in `tests/machines/golden/log`, `tests/machines/golden/recovery`, `tests/machines/golden/retention`; laws in
+//! `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`, `tests/machines/properties/checkpoint.rs`.
 
 pub mod checkpoint;
 pub mod cleaner;

@@ -54,6 +54,9 @@ impl PartitionLog {
     /// Removes the segments that have exceeded their retention. Returns whether there were any.
     ///
     /// Errors: as the disk's calls; the log is fenced then.
+    ///
+    /// Tests: `tests/machines/golden/retention/the_youngest_record_counts.script`,
+    /// `tests/machines/golden/retention/uncommitted_segments_are_not_deleted.script`.
     pub fn delete_due_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let start = self.start;
         // The active segment is not closed for this reason: it takes the next records.

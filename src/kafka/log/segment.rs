@@ -10,6 +10,9 @@
 //!
 //! Kafka differs: from an index entry it searches on by reading batch headers from the page cache; here the position of every
 //! batch is in memory (32 bytes each), so that a search does not touch the disk, and a read only reads whole batches.
+//!
+//! Tests: situations in `tests/machines/golden/log`, `tests/machines/golden/recovery`; laws in
+//! `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`.
 
 mod files;
 

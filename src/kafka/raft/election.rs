@@ -83,6 +83,8 @@ impl QuorumMember {
         self.log.voters().voters.iter().filter(unanswered).map(ask).collect()
     }
 
+    /// Tests: `tests/machines/golden/raft/a_candidate_with_a_stale_log_gets_no_vote.script`,
+    /// `tests/machines/golden/raft/a_pre_vote_does_not_raise_the_epoch.script`.
     pub(super) fn handle_vote(
         &mut self,
         reply_to: ReplyTo,

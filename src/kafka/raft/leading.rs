@@ -80,6 +80,8 @@ impl QuorumMember {
     }
 
     /// The one place where the leader advances the high watermark of the metadata log. Returns whether it moved.
+    ///
+    /// Tests: `tests/machines/golden/raft/figure_eight.script`.
     pub(super) fn advance_committed_end(&mut self, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let own = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
@@ -119,6 +121,8 @@ impl QuorumMember {
     }
 
     /// No majority fetched in time: resigns.
+    ///
+    /// Tests: `tests/machines/golden/raft/a_leader_without_a_majority_resigns.script`.
     pub(super) fn check_quorum(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.become_resigned(ResignReason::CheckQuorum, cx)
     }

@@ -25,6 +25,9 @@
 //! once, so at most one leader is elected.
 //!
 //! Called by: the controller ([`RaftNode`]), every broker ([`Observer`]). Source: KIP-595, KIP-630, KIP-853, KIP-996.
+//!
+//! Tests: situations in `tests/machines/golden/raft`; laws in `tests/machines/properties/raft.rs`,
+//! `tests/machines/properties/metadata_log.rs`.
 
 mod download;
 mod election;

@@ -86,6 +86,8 @@ impl Partition {
         self.set_learned(leaders.min(self.log.end_offset()).max(self.log.start_offset()), cx)
     }
 
+    // Tests: `tests/machines/golden/replica/truncation_by_diverging_epoch.script`,
+    // `tests/machines/golden/replica/truncation_steps_back_epoch_by_epoch.script`.
     // ANCHOR: truncate-to-divergence
     /// Truncates the log to where it diverges from the leader's.
     ///
@@ -119,6 +121,8 @@ impl Partition {
     }
 
     /// Deletes the whole log, and starts a new one at the leader's log start offset.
+    ///
+    /// Tests: `tests/machines/golden/replica-cluster/a_follower_behind_the_log_start_starts_again.script`.
     pub fn restart_at(&mut self, leader_start: Offset, cx: &mut Context<'_>) {
         assert!(matches!(self.role, Role::Follower(_)), "only a follower truncates to the leader's log");
         // The leader has deleted the records that would come next. A log with a gap would break the rule that a replica's log is a
@@ -166,6 +170,8 @@ impl Partition {
         self.log.end_offset().previous().and_then(|last| self.log.epochs().epoch_at(last))
     }
 
+    // Tests: `tests/machines/golden/replica/kip_279_names_the_shared_epoch.script`,
+    // `tests/machines/golden/replica/kip_101_leaves_logs_diverged_after_two_elections.script`.
     // ANCHOR: truncate-to-end-of-epoch
     /// Truncates the log by the leader's answer about the epoch of its last record. Returns whether it may fetch now; otherwise
     /// it asks again about the epoch of what is then its last record.

@@ -98,6 +98,8 @@ impl Partition {
     /// It has to have reached the high watermark *and* the start of the leader epoch: the high watermark of a new leader lags,
     /// and a follower that has only reached that could lack committed records (KAFKA-7128). The old rule (`isr-join-rule =
     /// high-watermark`) requires only the first.
+    ///
+    /// Tests: `tests/machines/golden/replica/joining_the_isr_needs_the_epoch_start.script`.
     pub(super) fn propose_expansion(&mut self, broker: BrokerId, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
         let Role::Leader(leader) = &self.role else { return None };
         // One proposal at a time: a second one would name the partition epoch that the first is about to replace (KIP-497).
@@ -118,6 +120,8 @@ impl Partition {
     }
 
     /// Proposes to remove the followers that have not been caught up for `replica.lag.time.max.ms`.
+    ///
+    /// Tests: `tests/machines/golden/replica/an_isr_shrink_lets_the_high_watermark_advance.script`.
     pub fn propose_shrink(&mut self, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
         let Role::Leader(leader) = &self.role else { return None };
         if leader.isr.proposed.is_some() {

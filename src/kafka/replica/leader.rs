@@ -100,6 +100,8 @@ pub fn lowest_end(leader_end: Offset, followers: &[FollowerProgress], counting: 
 }
 
 impl Partition {
+    // Tests: `tests/machines/golden/replica/high_watermark_needs_the_next_fetch.script`,
+    // `tests/machines/golden/replica/maximal_isr_holds_the_high_watermark_back.script`.
     // ANCHOR: advance-high-watermark
     /// Advances the high watermark to the offset up to which the whole maximal ISR has the log. Returns the event if it moved.
     ///
@@ -132,6 +134,7 @@ impl Partition {
     }
     // ANCHOR_END: advance-high-watermark
 
+    // Tests: `tests/machines/golden/replica/min_isr_is_checked_before_the_append.script`.
     // ANCHOR: append
     /// Appends a producer's batch.
     ///
@@ -217,6 +220,8 @@ impl Partition {
     ///
     /// Errors: NOT_ENOUGH_REPLICAS_AFTER_APPEND if they are, but the ISR has shrunk below `min.insync.replicas`;
     /// NOT_LEADER_OR_FOLLOWER.
+    ///
+    /// Tests: `tests/machines/golden/replica/min_isr_is_checked_again_before_the_response.script`.
     #[must_use]
     pub fn commitment(&self, required: Offset) -> Option<Result<BrokerSet, ErrorCode>> {
         let Role::Leader(leader) = &self.role else { return Some(Err(ErrorCode::NotLeaderOrFollower)) };

@@ -20,6 +20,9 @@
 //! Called by: `broker`.
 //!
 //! Not modelled: observers, remote log storage.
+//!
+//! Tests: situations in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. Its laws are the checks, under
+//! `scenarios/chaos/storm.toml`.
 
 pub mod follower;
 pub mod isr;

@@ -17,6 +17,9 @@
 //! Source: Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `AbstractFetcherManager`. Called by: [`super::Broker`].
 //!
 //! Not modelled: several fetchers per leader.
+//!
+//! Tests: situations in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; what a follower does with an answer
+//! in `tests/machines/golden/replica`. Its laws are the checks, under `scenarios/chaos/storm.toml`.
 
 mod answers;
 mod requests;

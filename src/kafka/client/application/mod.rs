@@ -9,6 +9,9 @@
 //! | what it writes for the records it reads | `writing`, then `producer` beside this folder |
 //!
 //! Called by: the scenario, which describes it; the world, which runs the process.
+//!
+//! Tests: situations in `tests/machines/golden/client` (`group_application_*`) and `tests/runs/scenario_groups.rs`. Its laws are
+//! the checks, under `scenarios/chaos/groups.toml`, `scenarios/chaos/transactions.toml`.
 
 mod processing;
 pub(super) mod reader;

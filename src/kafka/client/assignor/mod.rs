@@ -7,6 +7,9 @@
 //! group.
 //!
 //! Not modelled: racks (KIP-881), custom assignors.
+//!
+//! Tests: plans of Kafka's own client in `tests/machines/assignors.rs`; a member that changes its assignment in
+//! `tests/machines/golden/client` (`group_cooperative_*`, `group_eager_*`).
 
 mod claims;
 mod cooperative;

@@ -28,6 +28,9 @@
 //! follower answers with an error, is disconnected or lacks the offset, or after `metadata.max.age.ms`.
 //!
 //! Called by: its application. Not modelled: fetch sessions (KIP-227), interceptors.
+//!
+//! Tests: situations in `tests/machines/golden/client` (`consumer_*`, `group_*`); laws in
+//! `tests/machines/properties/consumer.rs`.
 
 mod answers;
 mod classic;

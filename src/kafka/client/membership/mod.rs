@@ -9,6 +9,8 @@
 //! the rest of the consumer.
 //!
 //! Invariant: a consumer has at most one membership request in flight.
+//!
+//! Tests: situations in `tests/machines/golden/client` (`group_*`). Its laws are the checks, under `scenarios/chaos/groups.toml`.
 
 pub(super) mod classic;
 pub(super) mod consumer_protocol;

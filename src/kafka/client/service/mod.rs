@@ -7,6 +7,8 @@
 //! Invariant: each call is answered at most once, and in the life in which it was made.
 //!
 //! Called by: the world.
+//!
+//! Tests: whole services, with and without faults, in `rdkafka/tests/services`.
 
 mod consumer;
 mod producer;

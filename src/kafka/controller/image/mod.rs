@@ -14,6 +14,9 @@
 //! Source: KIP-631.
 //!
 //! Not modelled: ACLs, quotas, client configurations, delegation tokens, controller registrations.
+//!
+//! Tests: situations in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum` (snapshots); laws in
+//! `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.
 
 mod apply;
 mod configs;

@@ -11,6 +11,8 @@
 //! lists directories.
 //!
 //! Called by: [`super::Controller`] (both ways), the brokers (decode). Source: KIP-631.
+//!
+//! Tests: encoding and decoding in `tests/machines/units/controller_records.rs`.
 
 use std::sync::Arc;
 

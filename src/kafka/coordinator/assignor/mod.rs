@@ -6,6 +6,9 @@
 //! Called by: `coordinator/group/consumer`. Source: KIP-848; Kafka's `UniformAssignor` and `RangeAssignor`.
 //!
 //! Not modelled: racks; custom assignors (a class name in `group.consumer.assignors`).
+//!
+//! Tests: a situation in `tests/machines/golden/consumer_group/range_and_uniform.script`; laws in
+//! `tests/machines/properties/assignor.rs`.
 
 mod balance;
 mod range;

@@ -22,6 +22,9 @@
 //! Source: KIP-98, KIP-360, KIP-890; Kafka's `TransactionCoordinator`, `TransactionStateManager`, `TransactionMarkerChannelManager`.
 //!
 //! Called by: `broker/transactions`. Not modelled: two-phase commit of other systems (KIP-939).
+//!
+//! Tests: states in `tests/machines/units/coordinator_transaction_state.rs`; situations that were recorded on Apache Kafka in
+//! `tests/runs/transactions_as_kafka.rs`. Its laws are the checks, under `scenarios/chaos/transactions.toml`.
 
 mod markers;
 pub mod records;

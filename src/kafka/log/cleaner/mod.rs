@@ -26,6 +26,9 @@
 //! is kept as a header, so that a lost end of a segment looks like a cleaned one.
 //!
 //! Not modelled: several cleaner threads, throttling; a producer never expires.
+//!
+//! Tests: situations in `tests/machines/golden/cleaner`, `tests/machines/log_keeping.rs`; laws in
+//! `tests/machines/properties/cleaner.rs`; against Apache Kafka in `tests/machines/cleaning_vectors.rs`.
 
 mod candidate;
 mod group;

@@ -73,6 +73,9 @@ impl PartitionLog {
     ///
     /// Errors: [`StorageError::Corrupt`], [`StorageError::Truncated`] for a batch that cannot be read: then nothing has changed. As the disk's
     /// calls: then the log is fenced.
+    ///
+    /// Tests: `tests/machines/golden/cleaner/the_newest_value_of_each_key_stays.script`,
+    /// `tests/machines/golden/cleaner/a_tombstone_stays_until_its_delete_horizon.script`.
     pub(super) fn clean_run(
         &mut self,
         bases: &[Offset],

@@ -19,6 +19,8 @@
 //!
 //! Called by: `coordinator/requests`, `coordinator/timers`. Source: Kafka's `GroupMetadataManager`, `ClassicGroup`; KIP-345 (static
 //! members), KIP-394 (member ids), KIP-814 (a static leader comes back).
+//!
+//! Tests: situations in `tests/machines/golden/groups`; laws in `tests/machines/properties/groups.rs`.
 
 mod heartbeat;
 mod join;

@@ -14,6 +14,8 @@
 //!
 //! Called by: `coordinator/requests`, `coordinator/timers`. Source: KIP-848; Kafka's `GroupMetadataManager`, `ConsumerGroup`,
 //! `CurrentAssignmentBuilder`. Not modelled: racks, streams groups, share groups.
+//!
+//! Tests: situations in `tests/machines/golden/consumer_group`; laws in `tests/machines/properties/consumer_group.rs`.
 
 mod classic;
 mod classic_handover;
