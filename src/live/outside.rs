@@ -19,7 +19,8 @@ use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;
 
-/// The way in and out of a session, with a clock.
+/// The I/O layer of a session with real clients: it passes their requests into the world, takes the responses out, and paces
+/// simulated time by its own clock. `tribunal serve` implements it with sockets.
 pub trait Gate {
     /// Lets in what came from outside, and takes out what has arrived for it. Waits until the clock has reached the next entry of the
     /// world or `until`, unless something comes in before. The world must not get beyond `until`.
@@ -37,7 +38,7 @@ pub trait Gate {
 pub struct Pace {
     /// The world may run up to this time.
     pub until: Instant,
-    /// Applications without a process, by the names that they want.
+    /// Client applications that have connected and have no process in the session yet, by the names that they want.
     pub newcomers: Vec<String>,
     /// Something else than the world waits for the caller of [`Live::serve`].
     pub is_called: bool,

@@ -260,7 +260,7 @@ impl Choices {
             && let Some(answer) = self.pins.get(&(kind, subject, nth))
         {
             self.met.insert((kind, subject, nth));
-            let answer = odds.hold(*answer);
+            let answer = odds.nearest_allowed(*answer);
             self.note(Pin { kind, subject, nth, answer }, odds);
             return (answer, nth);
         }
@@ -277,7 +277,7 @@ impl Choices {
     #[inline]
     pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, odds: Odds) -> u64 {
         let answer = match (self.pinned(kind, subject, nth), self.luck) {
-            (Some(answer), _) => odds.hold(answer),
+            (Some(answer), _) => odds.nearest_allowed(answer),
             (None, Luck::None) => odds.quiet(),
             (None, Luck::Seeded) => odds.answer(|| draw_four(self.key, kind, subject, nth)[0]),
         };
@@ -353,7 +353,8 @@ impl Odds {
         }
     }
 
-    fn hold(self, answer: u64) -> u64 {
+    /// The nearest answer that these odds allow.
+    fn nearest_allowed(self, answer: u64) -> u64 {
         match self {
             Self::Range { low, high, .. } => answer.clamp(low, high),
             Self::Chance { .. } => answer.min(1),

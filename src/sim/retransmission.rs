@@ -78,6 +78,7 @@ impl Recovery {
         !self.is_only_unacknowledged || self.attempts > 0
     }
 
+    /// Queues a message behind the lost one, as TCP delivers in order (head-of-line blocking).
     fn hold(&mut self, flight: Arc<Flight>) {
         // What was in flight when the loss happened comes here later than what was sent after it.
         let index = self.held.partition_point(|other| other.sequence < flight.sequence);

@@ -133,7 +133,7 @@ pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl OwnCheck) -> Out
     hold_with(scenario, &options, Checks::new(scenario.drawn(seed).promises()), Some(&mut check))
 }
 
-/// Runs a scenario and judges it.
+/// Runs a scenario and judges it: "holds a trial". Nothing is paused or held back.
 #[must_use]
 pub fn hold(scenario: &Scenario, options: &TrialOptions) -> Outcome {
     hold_with(scenario, options, Checks::new(scenario.drawn(options.seed).promises()), None)

@@ -21,7 +21,7 @@ pub struct AnswerSpec {
     pub times: Option<u32>,
 }
 
-/// What happens to an answer.
+/// The fault that is injected into a response of a broker: it is dropped, delayed, or replaced by an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnswerHarm {
     /// The request is carried out, and its connection is closed instead of the answer.

@@ -32,7 +32,7 @@ pub fn run(mut model: Model, look: Look, with_mouse: bool) -> io::Result<()> {
     hold(with_mouse, || turn(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, look))
 }
 
-/// Sets the terminal up, runs `body`, and restores the terminal. Errors: those of the terminal and of `body`.
+/// Takes the terminal over (raw mode, alternate screen), runs `body`, and restores it. Errors: those of the terminal and of `body`.
 pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let guard = TerminalGuard::enter(with_mouse)?;
     let ended = body();

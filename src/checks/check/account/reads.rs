@@ -26,6 +26,7 @@ struct Gap {
 
 #[derive(Clone, Debug)]
 struct ReadProgress {
+    /// The highest position that any member has reached. A rewind leaves it; only a truncation of the log lowers it.
     frontier: Offset,
     position: Offset,
     gaps: Vec<Gap>,

@@ -31,13 +31,13 @@ use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 #[derive(Clone, Debug, Default)]
 struct GroupProgress {
     processed: Ranges,
-    /// Polled and not processed, by a live consumer.
-    in_hand: SortedMap<Offset, Option<ProcessId>>,
+    /// The offsets that `poll` returned and that are not processed yet, each with its consumer; `None` if that has crashed.
+    unprocessed: SortedMap<Offset, Option<ProcessId>>,
     /// Polled and given up, by a live consumer.
     given_up: SortedMap<Offset, ProcessId>,
     /// The committed offset.
     committed: Option<Offset>,
-    /// All below it was polled or skipped, from the group's first position on.
+    /// The highest position that any member has reached: all below it was polled or skipped, from the group's first position on.
     frontier: Option<Offset>,
 }
 
@@ -71,7 +71,7 @@ impl ProcessedAtLeastOnce {
         // Unpolled records before the new position are not wanted; those polled from it on will be polled again.
         let is_left =
             |offset: &Offset, holder: Option<ProcessId>| if *offset < position { holder.is_some() } else { holder != Some(reader) };
-        progress.in_hand.retain(|offset, holder| is_left(offset, *holder));
+        progress.unprocessed.retain(|offset, holder| is_left(offset, *holder));
         progress.given_up = progress.given_up.split_off(&position);
         progress.frontier = progress.frontier.max(Some(position));
     }
@@ -90,9 +90,9 @@ impl ProcessedAtLeastOnce {
         let reader = Some(ctx.event.process);
         let progress = self.progress.entry((processing.group, partition)).or_default();
         // Records polled from here on will be polled again.
-        let again = progress.in_hand.range(position..).filter(|(_, holder)| **holder == reader).map(|(offset, _)| *offset);
+        let again = progress.unprocessed.range(position..).filter(|(_, holder)| **holder == reader).map(|(offset, _)| *offset);
         for offset in again.collect::<Vec<_>>() {
-            progress.in_hand.remove(&offset);
+            progress.unprocessed.remove(&offset);
         }
         let known = progress.frontier.replace(progress.frontier.map_or(position, |known| known.max(position)));
         // A group may begin anywhere, but in a topic that was made again it does so by an offset of the old one.
@@ -102,7 +102,7 @@ impl ProcessedAtLeastOnce {
         }
         let passed = (frontier.0..position.0).map(Offset).find(|offset| is_readable(*offset));
         // Polled by a consumer that has died since. A live one will still process what it has polled.
-        let dropped = progress.in_hand.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
+        let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
         let given_up =
             // Its own skipped records are judged when the group commits beyond them: until then a restart may come back to them.
             progress.given_up.range(..position).find(|(offset, holder)| Some(**holder) != reader && is_readable(**offset));
@@ -123,7 +123,7 @@ impl ProcessedAtLeastOnce {
             // After a rebalance a group reads again from its committed offset. What was processed before need not be again.
             if !progress.processed.contains(record.offset) {
                 progress.given_up.remove(&record.offset);
-                progress.in_hand.insert(record.offset, Some(ctx.event.process));
+                progress.unprocessed.insert(record.offset, Some(ctx.event.process));
             }
         }
         progress.frontier = progress.frontier.max(Some(poll.position));
@@ -133,7 +133,7 @@ impl ProcessedAtLeastOnce {
     fn process(&mut self, processing: &Processing, place: Place) {
         let Place { partition, offset } = place;
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        progress.in_hand.remove(&offset);
+        progress.unprocessed.remove(&offset);
         progress.given_up.remove(&offset);
         if processing.at_least_once {
             self.finding.judge();
@@ -151,9 +151,9 @@ impl ProcessedAtLeastOnce {
     ) {
         let progress = self.progress.entry((processing.group, partition)).or_default();
         // Another member may have polled it since.
-        let held = progress.in_hand.get(&offset).copied().flatten();
+        let held = progress.unprocessed.get(&offset).copied().flatten();
         if held == Some(ctx.event.process) && !progress.processed.contains(offset) {
-            progress.in_hand.remove(&offset);
+            progress.unprocessed.remove(&offset);
             progress.given_up.insert(offset, ctx.event.process);
         }
         self.judge_given_up(ctx, processing, partition, is_readable);
@@ -189,11 +189,11 @@ impl ProcessedAtLeastOnce {
         for progress in self.progress.values_mut().filter(|progress| !progress.given_up.is_empty()) {
             let given_up = std::mem::take(&mut progress.given_up).into_iter();
             let (of_it, of_others): (SortedMap<_, _>, SortedMap<_, _>) = given_up.partition(|(_, holder)| *holder == process);
-            progress.in_hand.extend(of_it.into_keys().map(|offset| (offset, None)));
+            progress.unprocessed.extend(of_it.into_keys().map(|offset| (offset, None)));
             progress.given_up = of_others;
         }
-        let in_hand = self.progress.values_mut().flat_map(|progress| progress.in_hand.values_mut());
-        in_hand.filter(|holder| **holder == Some(process)).for_each(|holder| *holder = None);
+        let unprocessed = self.progress.values_mut().flat_map(|progress| progress.unprocessed.values_mut());
+        unprocessed.filter(|holder| **holder == Some(process)).for_each(|holder| *holder = None);
     }
 
     /// The partition's committed log was truncated here: what was processed from here on is gone.
@@ -201,7 +201,7 @@ impl ProcessedAtLeastOnce {
         let of_partition = self.progress.iter_mut().filter(|((_, other), _)| *other == partition);
         for (_, progress) in of_partition {
             progress.processed.cut(from);
-            progress.in_hand.split_off(&from);
+            progress.unprocessed.split_off(&from);
             progress.given_up.split_off(&from);
             progress.committed = progress.committed.map(|committed| committed.min(from));
             progress.frontier = progress.frontier.map(|frontier| frontier.min(from));

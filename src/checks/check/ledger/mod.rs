@@ -153,6 +153,7 @@ pub(super) struct PartitionLedger {
     pub(super) cleaned: Ranges,
     /// The highest log start offset that any replica ever had: records below may be unreadable.
     pub(super) highest_start: Offset,
+    /// The committed log: one entry for each offset below the true high watermark. A replica's log is kept as a difference from it.
     trunk: Vec<ComparedRecord>,
     commits: Vec<(LeaderEpoch, Offset)>,
     copies: Vec<LogCopy>,

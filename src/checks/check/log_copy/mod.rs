@@ -62,7 +62,7 @@ pub(super) struct LogCopy {
     pub(super) process: ProcessId,
     /// The log start offset.
     pub(super) start: Offset,
-    /// Records below do not count: the log starts later, or that of the leader did which it copied.
+    /// The offset below which records are not compared: its own log start offset has passed them, or that of the leader it copied.
     pub(super) outgrown: Offset,
 
     /// The high watermark that it knows.
@@ -97,8 +97,11 @@ pub(super) struct LogCopy {
     pub(super) gaps: Ranges,
     /// Its cleaner works up to here (excluded) and may have removed more than was reported.
     pub(super) cleaning_to: Option<Offset>,
+    /// The end (excluded) of the prefix that this log has in common with the committed log.
     agreed: Offset,
+    /// The records from `agreed` to the log end offset: not committed yet, or diverging.
     tail: VecDeque<ComparedRecord>,
+    /// Truncated or deleted records that may still be on the disk.
     remnants: Remnants,
 }
 

@@ -11,6 +11,7 @@ use super::entry::{ComparedRecord, entry_at};
 use crate::check::known::ranges::Ranges;
 use tribunal_model::ids::Offset;
 
+/// Records that a replica has truncated, deleted or lost, and that log recovery may find on its disk again.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Remnants {
     /// The tail that the last truncation removed, until the next append.

@@ -11,9 +11,9 @@ use tribunal_model::event::{BatchFacts, CleanedFacts, RecoveryFacts};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Instant, Timestamp};
 
-/// A batch, or what a cleaning left of adjacent segments.
+/// Offsets with one size and one age: a record batch, or what a cleaning left of adjacent segments.
 #[derive(Clone, Copy, Debug)]
-struct Lot {
+struct StoredRange {
     base: Offset,
     end: Offset,
     size: u64,
@@ -40,9 +40,10 @@ pub(super) struct ShelfSegment {
     pub(super) written: Instant,
 }
 
+/// The log segments of one replica, without their records: what `retention.ms` and `retention.bytes` are compared with.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shelf {
-    lots: VecDeque<Lot>,
+    ranges: VecDeque<StoredRange>,
     bases: VecDeque<Offset>,
     size: u64,
 }
@@ -58,7 +59,7 @@ impl Shelf {
         let end = batch.last.next();
         // A compacted batch keeps its first and last offset, so the removed records show as missing ones.
         let is_sparse = end.since(batch.base) > batch.records.len() as u64;
-        self.lots.push_back(Lot { base: batch.base, end, size, largest, is_sparse, written });
+        self.ranges.push_back(StoredRange { base: batch.base, end, size, largest, is_sparse, written });
     }
 
     pub(super) fn roll(&mut self, base: Offset) {
@@ -66,8 +67,8 @@ impl Shelf {
     }
 
     pub(super) fn cut(&mut self, to: Offset) {
-        while let Some(lot) = self.lots.pop_back_if(|lot| lot.end > to) {
-            self.size -= lot.size;
+        while let Some(range) = self.ranges.pop_back_if(|range| range.end > to) {
+            self.size -= range.size;
         }
         while self.bases.len() > 1 && self.bases.pop_back_if(|base| *base > to).is_some() {}
     }
@@ -94,9 +95,9 @@ impl Shelf {
 
     /// Adjacent segments were replaced by one.
     pub(super) fn clean(&mut self, cleaned: &CleanedFacts) {
-        let from = self.lots.partition_point(|lot| lot.base < cleaned.base);
-        let to = self.lots.partition_point(|lot| lot.end <= cleaned.end).max(from);
-        let nothing = Lot {
+        let from = self.ranges.partition_point(|range| range.base < cleaned.base);
+        let to = self.ranges.partition_point(|range| range.end <= cleaned.end).max(from);
+        let nothing = StoredRange {
             base: cleaned.base,
             end: cleaned.end,
             size: cleaned.bytes_after,
@@ -105,13 +106,13 @@ impl Shelf {
             written: Instant::ZERO,
         };
         let mut whole = nothing;
-        for lot in self.lots.drain(from..to) {
-            self.size -= lot.size;
-            whole.largest = whole.largest.max(lot.largest);
-            whole.written = whole.written.max(lot.written);
+        for range in self.ranges.drain(from..to) {
+            self.size -= range.size;
+            whole.largest = whole.largest.max(range.largest);
+            whole.written = whole.written.max(range.written);
         }
         self.size += whole.size;
-        self.lots.insert(from, whole);
+        self.ranges.insert(from, whole);
         self.bases.retain(|base| *base <= cleaned.base || *base >= cleaned.end);
     }
 
@@ -119,9 +120,9 @@ impl Shelf {
     pub(super) fn recover(&mut self, recovery: &RecoveryFacts, now: Instant) {
         let old = std::mem::take(self);
         for batch in &recovery.batches {
-            let index = old.lots.partition_point(|lot| lot.end <= batch.base);
+            let index = old.ranges.partition_point(|range| range.end <= batch.base);
             // A recovery does not make the records younger.
-            let written = old.lots.get(index).map_or(now, |lot| lot.written);
+            let written = old.ranges.get(index).map_or(now, |range| range.written);
             self.write(batch, written);
         }
         self.bases = old.bases;
@@ -137,25 +138,25 @@ impl Shelf {
 
     /// The first offset that has any batch.
     pub(super) fn first(&self) -> Option<Offset> {
-        self.lots.front().map(|lot| lot.base)
+        self.ranges.front().map(|range| range.base)
     }
 
     /// The oldest segment; `None` if the log is empty.
     pub(super) fn oldest(&self) -> Option<ShelfSegment> {
-        let end = self.bases.get(1).copied().or_else(|| self.lots.back().map(|lot| lot.end))?;
+        let end = self.bases.get(1).copied().or_else(|| self.ranges.back().map(|range| range.end))?;
         self.segment(self.bases.front().copied().or_else(|| self.first())?, end)
     }
 
     /// The segment between two offsets; `None` if it has no batch.
     pub(super) fn segment(&self, base: Offset, end: Offset) -> Option<ShelfSegment> {
-        let mut lots = self.lots.iter().skip_while(|lot| lot.end <= base).take_while(|lot| lot.base < end).peekable();
-        lots.peek()?;
+        let mut ranges = self.ranges.iter().skip_while(|range| range.end <= base).take_while(|range| range.base < end).peekable();
+        ranges.peek()?;
         let nothing = ShelfSegment { base, end, size: 0, largest: None, is_sparse: false, written: Instant::ZERO };
-        Some(lots.fold(nothing, |segment, lot| ShelfSegment {
-            size: segment.size + lot.size,
-            largest: segment.largest.max((lot.largest >= Timestamp(0)).then_some(lot.largest)),
-            is_sparse: segment.is_sparse || lot.is_sparse,
-            written: segment.written.max(lot.written),
+        Some(ranges.fold(nothing, |segment, range| ShelfSegment {
+            size: segment.size + range.size,
+            largest: segment.largest.max((range.largest >= Timestamp(0)).then_some(range.largest)),
+            is_sparse: segment.is_sparse || range.is_sparse,
+            written: segment.written.max(range.written),
             ..segment
         }))
     }
@@ -169,8 +170,8 @@ impl Shelf {
     }
 
     fn drop_below(&mut self, end: Offset) {
-        while let Some(lot) = self.lots.pop_front_if(|lot| lot.end <= end) {
-            self.size -= lot.size;
+        while let Some(range) = self.ranges.pop_front_if(|range| range.end <= end) {
+            self.size -= range.size;
         }
     }
 }
