@@ -560,18 +560,18 @@ impl Live {
         if !scenario.faults.is_empty() {
             // Roles are resolved when the fault strikes, so the world must have reached that time.
             self.run_until(Instant(at.0 - 1), |_| false);
-            if scenario.faults.iter().any(|fault| self.world.has_no_target(&fault.action)) {
+            if scenario.faults.iter().any(|fault| self.world.targets().has_no_target(&fault.action)) {
                 self.script.remove_from(at, size);
                 return Ok(None);
             }
             // The reader of scenarios refuses this for names. What a role stands for is known only now.
-            if let Some(process) = scenario.faults.iter().find_map(|fault| self.world.on_both_sides(&fault.action)) {
+            if let Some(process) = scenario.faults.iter().find_map(|fault| self.world.targets().on_both_sides(&fault.action)) {
                 self.script.remove_from(at, size);
                 let message = format!("`{}` is on both sides of the fault", self.name_of(process));
                 return Err(limits::mistake(message, None));
             }
         }
-        let matched = scenario.faults.iter().flat_map(|fault| self.world.matched_by(&fault.action)).collect();
+        let matched = scenario.faults.iter().flat_map(|fault| self.world.targets().matched_by(&fault.action)).collect();
         for fault in &scenario.faults {
             let When::At(at) = fault.when else { continue };
             self.faults_end = self.faults_end.max(at.plus(fault.lasts.unwrap_or(Duration::ZERO)));

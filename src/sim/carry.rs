@@ -68,11 +68,11 @@ impl World {
     pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
         for effect in effects.drain(..) {
             match effect {
-                Effect::Send(outgoing) if self.network.answers.is_some() => self.send_with_answer_faults(from, outgoing),
+                Effect::Send(outgoing) if self.network.answers.is_active() => self.send_with_answer_faults(from, outgoing),
                 Effect::Send(outgoing) => self.send(from, outgoing),
                 Effect::Close { server, purpose } => self.close(from, server, purpose),
                 Effect::Disconnect { reply_to } => self.disconnect(reply_to.connection, Step::NONE),
-                Effect::HandOver(reply) => self.replies.push((self.id(from), *reply)),
+                Effect::HandOver(reply) => self.outside.hand_over(self.slots[from].id, *reply),
                 // `World::end` ends the process.
                 Effect::Halt { .. } | Effect::Exit => {}
             }
@@ -143,7 +143,7 @@ impl World {
     pub(super) fn leave_connection(&mut self, connection: ConnectionNumber, why: DropReason) {
         self.discard_held(connection, Way::Responses, why);
         self.stop_connecting(connection, why);
-        self.forget_call(connection);
+        self.network.answers.forget_call(connection);
     }
 
     /// Closes the connections to a server that has ended.
@@ -277,14 +277,14 @@ impl World {
             let fact = NetworkFact::MessageDelayed { sent: flight.sent, by_us: by.0, fault };
             self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
         }
-        self.add_impact(fault, |impact| impact.delayed += 1);
+        self.faults.add_impact(fault, |impact| impact.delayed += 1);
     }
 
     fn repeat(&mut self, flight: &Flight, travel_time: Duration, fault: Option<FaultIndex>) {
         let Some(connection) = self.network.open_for_copy(flight.connection) else { return };
         let fact = NetworkFact::MessageDuplicated { sent: flight.sent, to: self.id(flight.to), connection };
         self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
-        self.add_impact(fault, |impact| impact.duplicated += 1);
+        self.faults.add_impact(fault, |impact| impact.duplicated += 1);
         let sequence = self.network.next_launch();
         self.enqueue(Arc::new(Flight { connection, sequence, ..flight.clone() }), travel_time);
     }
@@ -381,7 +381,7 @@ impl World {
         let message = match Arc::unwrap_or_clone(flight).body {
             Body::Request(correlation, request) => {
                 let reply_to = ReplyTo { client: from, connection, purpose, correlation, origin: sent };
-                if self.network.answers.is_some() && self.refuses(to, &request, reply_to, cause) {
+                if self.network.answers.is_active() && self.refuses(to, &request, reply_to, cause) {
                     return None;
                 }
                 Message::Request { from, reply_to, request }
@@ -398,6 +398,6 @@ impl World {
             let fact = NetworkFact::MessageDropped { sent: flight.sent, to: self.id(flight.to), why, fault };
             self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
         }
-        self.add_impact(fault, |impact| impact.dropped += 1);
+        self.faults.add_impact(fault, |impact| impact.dropped += 1);
     }
 }

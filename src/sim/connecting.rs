@@ -11,7 +11,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::fault::FaultTask;
+use super::faults::FaultTask;
 use super::network::Flight;
 use super::process::ProcessIndex;
 use super::world::World;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use super::fault::FaultTask;
+use super::faults::FaultTask;
 use super::inputs::WorldInput;
 use super::process::ProcessIndex;
 use super::setup::Setup;
@@ -19,7 +19,7 @@ impl World {
     /// this world, with the same numbers.
     pub(crate) fn grow(&mut self, scenario: &Scenario, from: Instant) {
         assert!(from > self.now, "additions lie in the future");
-        self.note(|| WorldInput::Grow { text: scenario.text.clone(), from });
+        self.outside.inputs.note(|| WorldInput::Grow { text: scenario.text.clone(), from });
         let setup = Arc::new(Setup::new(scenario));
         let known = self.slots.0.len();
         self.slots.0.extend(setup.slots().0.into_iter().skip(known));
@@ -47,7 +47,7 @@ impl World {
     /// Ends a fault at `at`, as if the scenario had said so from the start.
     pub(crate) fn end_fault(&mut self, number: usize, at: Instant) {
         let fault = FaultIndex(u16::try_from(number).expect("the reader refuses more faults"));
-        self.note(|| WorldInput::EndFault { fault, at });
+        self.outside.inputs.note(|| WorldInput::EndFault { fault, at });
         self.schedule_fault(at, FaultTask::Heal(fault));
     }
 }

@@ -3,6 +3,7 @@
 //! Invariant: a world of the same scenario and seed that is given the same inputs in the same order has the same events. So each
 //! function of [`World`] that changes it and is called from outside keeps its call here, if the world keeps them.
 
+use super::queue::EventQueue;
 use super::world::World;
 use crate::error::StorageError;
 use crate::event::canonical::{Field, unknown};
@@ -37,38 +38,21 @@ pub enum WorldInput {
     Call { connection: ConnectionNumber, api: Option<u8> },
 }
 
-impl World {
-    /// The new world of a scenario keeps its inputs.
-    pub fn keep_inputs(&mut self, scenario: &Scenario, seed: u64) {
-        self.inputs = Some(vec![WorldInput::New { text: scenario.text.clone(), seed }]);
-    }
+/// What a world was given since its host last took that; `None`: it is not kept.
+#[derive(Clone, Debug, Default)]
+pub(super) struct InputLog(Option<Vec<WorldInput>>);
 
-    /// The inputs are not kept any more.
-    pub fn forget_inputs(&mut self) {
-        self.inputs = None;
-    }
-
-    /// The number of inputs since they were taken last.
-    #[must_use]
-    pub fn input_count(&self) -> usize {
-        self.inputs.as_ref().map_or(0, Vec::len)
-    }
-
-    /// Moves the inputs since the last call to the end of `into`, in order.
-    pub fn take_inputs(&mut self, into: &mut Vec<WorldInput>) {
-        self.inputs.iter_mut().for_each(|inputs| into.append(inputs));
-    }
-
+impl InputLog {
     pub(super) fn note(&mut self, input: impl FnOnce() -> WorldInput) {
-        if let Some(inputs) = &mut self.inputs {
+        if let Some(inputs) = &mut self.0 {
             inputs.push(input());
         }
     }
 
     /// The world is to advance to `end`. Most of a session's inputs are these, so equal ones are counted.
-    pub(super) fn note_advance(&mut self, end: Instant) {
-        let Some(inputs) = &mut self.inputs else { return };
-        let is_next = self.queue.next_time() == Some(end);
+    pub(super) fn note_advance(&mut self, end: Instant, queue: &EventQueue) {
+        let Some(inputs) = &mut self.0 else { return };
+        let is_next = queue.next_time() == Some(end);
         match inputs.last_mut() {
             Some(WorldInput::Entries { count }) if is_next => *count += 1,
             Some(WorldInput::Until { end: last, count }) if !is_next && *last == end => *count += 1,
@@ -76,6 +60,31 @@ impl World {
             _ => inputs.push(WorldInput::Until { end, count: 1 }),
         }
     }
+
+}
+
+impl World {
+    /// The new world of a scenario keeps its inputs.
+    pub fn keep_inputs(&mut self, scenario: &Scenario, seed: u64) {
+        self.outside.inputs.0 = Some(vec![WorldInput::New { text: scenario.text.clone(), seed }]);
+    }
+
+    /// The inputs are not kept any more.
+    pub fn forget_inputs(&mut self) {
+        self.outside.inputs.0 = None;
+    }
+
+    /// The number of inputs since they were taken last.
+    #[must_use]
+    pub fn input_count(&self) -> usize {
+        self.outside.inputs.0.as_ref().map_or(0, Vec::len)
+    }
+
+    /// Moves the inputs since the last call to the end of `into`, in order.
+    pub fn take_inputs(&mut self, into: &mut Vec<WorldInput>) {
+        self.outside.inputs.0.iter_mut().for_each(|inputs| into.append(inputs));
+    }
+
 }
 
 macro_rules! inputs {

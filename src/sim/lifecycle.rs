@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use super::disk::{PowerLuck, SimDisk};
-use super::fault::is_random;
+use super::faults::is_random;
 use super::process::{PendingInput, ProcessIndex, worse};
 use super::queue::Timer;
 use super::world::{ProcessChange, Turn, World};
@@ -43,7 +43,7 @@ impl World {
         }
         let incarnation = slot.incarnation;
         self.emit(self.id(index), trail, WorldFact::ProcessCrashed { incarnation, kind });
-        self.add_impact(fault, |impact| impact.killed += 1);
+        self.faults.add_impact(fault, |impact| impact.killed += 1);
         self.end_process(index, kind);
     }
 
@@ -111,7 +111,7 @@ impl World {
         let losses = Arc::make_mut(&mut slot.disk).lose_power(&mut PowerChoices { process, choices: &mut self.choices });
         for loss in losses {
             self.emit(process, trail, WorldFact::DiskLost { file: loss.file, bytes: loss.bytes });
-            self.add_impact(fault, |impact| impact.bytes_lost += loss.bytes);
+            self.faults.add_impact(fault, |impact| impact.bytes_lost += loss.bytes);
         }
     }
 
@@ -121,7 +121,7 @@ impl World {
         slot.disk_fault = None;
         let bytes = std::mem::replace(&mut slot.disk, Arc::new(SimDisk::default())).bytes();
         self.emit(self.id(index), trail, WorldFact::DiskReplaced { bytes });
-        self.add_impact(fault, |impact| impact.bytes_lost += bytes);
+        self.faults.add_impact(fault, |impact| impact.bytes_lost += bytes);
     }
 
     pub(super) fn pause(&mut self, index: ProcessIndex, trail: Trail) {
@@ -197,6 +197,17 @@ impl World {
         None
     }
 
+    /// Gives a process an input that it takes after all faults of this instant.
+    pub(super) fn deliver_after_faults(&mut self, index: ProcessIndex, input: PendingInput) {
+        let slot = &mut self.slots[index];
+        slot.inbox.push_back(input);
+        if slot.is_free() {
+            // Busy until then, so that no message of this instant is handled first.
+            slot.is_busy = true;
+            self.queue.set(index, Timer::TurnEnd, self.now);
+        }
+    }
+
     /// Makes a turn of an input, unless the input has become void while it waited.
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let (input, trail) = match input {
@@ -228,7 +239,7 @@ impl World {
         let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
         let moment = Moment { at: now, process: slot.id, incarnation: slot.incarnation, mono, wall, trail };
         let last_effect = slot.pending_crash.map(|crash| crash.last_effect);
-        self.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
+        self.faults.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
         Turn::new(index, moment, input, Outbox { last_effect, connecting: self.connecting_of(index), ..self.events.outbox() })
     }
 

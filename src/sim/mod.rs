@@ -6,8 +6,8 @@
 //! * `process`: the machines and the state that the world keeps for each; `lifecycle` starts, crashes and pauses them; `script` has
 //!   their commands.
 //! * `network`: connections; `carry` moves the messages, `retransmission` and `connecting` do what TCP does about a fault. [`clock`] and [`disk`]: the clocks and disks of processes.
-//! * `fault`: the faults of the scenario. `target` finds their processes, `link_faults`, `answer_faults`, `disk_faults` and
-//!   `shutdown` do what they say, and `chaos` draws the random ones. `roles` knows leaders and voters as committed, and `follow` keeps it up to date.
+//! * `faults`: the faults of a run, what they wait for, whom they strike and what they do; `chaos` draws the random ones.
+//!   `roles` knows leaders and voters as committed, and `follow` keeps it up to date.
 //! * [`outside`]: clients that are connected from outside, over sockets. [`inputs`]: what such a run depends on besides its seed.
 //! * `service`: programs of the user's, which call their clients and take their replies out.
 //! * [`host`]: three ways to run the same world.
@@ -15,24 +15,20 @@
 //! Invariant: a run is (scenario, seed, pins). The world takes a [`Scenario`](crate::scenario::Scenario) as a value and knows no
 //! file format. Only `host` knows threads and madsim.
 
-mod answer_faults;
 pub(crate) mod assertion;
 mod carry;
 mod chaos;
 pub mod clock;
 mod connecting;
 pub mod disk;
-mod disk_faults;
 pub mod effect;
 mod event_log;
-mod fault;
-mod fault_record;
+mod faults;
 mod follow;
 mod growth;
 pub mod host;
 pub mod inputs;
 mod lifecycle;
-mod link_faults;
 mod network;
 pub mod outside;
 mod process;
@@ -43,8 +39,6 @@ mod roles;
 mod script;
 mod service;
 mod setup;
-mod shutdown;
-mod target;
 pub mod world;
 
 pub use crate::compat::sim::*;

@@ -8,9 +8,9 @@
 //!
 //! Invariant: a client has at most one open connection per server and purpose. Connection numbers are never used again.
 
-use super::answer_faults::AnswerFaults;
+use super::faults::answers::AnswerFaults;
 use super::connecting::{Attempt, SetupFailures};
-use super::link_faults::LinkFaults;
+use super::faults::links::LinkFaults;
 use super::process::ProcessIndex;
 use super::retransmission::{Recovery, Way};
 use crate::event::{CloseReason, ConnectionNumber, Purpose};
@@ -116,8 +116,7 @@ pub(super) struct Network {
     pub attempts: SortedMap<ConnectionNumber, Attempt>,
     pub setup_failures: SetupFailures,
     pub faults: LinkFaults,
-    /// Boxed, as most runs have none.
-    pub answers: Option<Box<AnswerFaults>>,
+    pub answers: AnswerFaults,
 }
 
 impl Network {
@@ -136,7 +135,7 @@ impl Network {
             attempts: SortedMap::new(),
             setup_failures: SetupFailures::new(),
             faults: LinkFaults::default(),
-            answers: None,
+            answers: AnswerFaults::default(),
         }
     }
 

@@ -8,10 +8,10 @@
 
 use std::sync::Arc;
 
-use super::inputs::WorldInput;
+use super::inputs::{InputLog, WorldInput};
 use super::network::{Body, Flight};
 use super::world::World;
-use crate::context::{Input, Message};
+use crate::context::{Input, Message, ServiceReply};
 use crate::event::{
     ClientFact, CloseReason, ConnectionNumber, CrashKind, DropReason, MessageFacts, NetworkFact, Purpose, RunFacts,
 };
@@ -33,10 +33,31 @@ pub enum Reachable {
     Silent,
 }
 
+/// What the world keeps for its host: for clients outside, for services, and for a session that is to be replayed.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Outside {
+    /// What has arrived for clients outside.
+    arrivals: Vec<Arrival>,
+    /// What the clients of services have answered.
+    replies: Vec<(ProcessId, ServiceReply)>,
+    pub inputs: InputLog,
+}
+
+impl Outside {
+    /// A client of a service has answered its program.
+    pub(super) fn hand_over(&mut self, service: ProcessId, reply: ServiceReply) {
+        self.replies.push((service, reply));
+    }
+
+    pub(super) fn take_replies(&mut self) -> Vec<(ProcessId, ServiceReply)> {
+        std::mem::take(&mut self.replies)
+    }
+}
+
 impl World {
     /// Opens a connection of a client whose far end is outside.
     pub fn connect(&mut self, client: ProcessId, server: ProcessId) -> ConnectionNumber {
-        self.note(|| WorldInput::Connect { client, server });
+        self.outside.inputs.note(|| WorldInput::Connect { client, server });
         let (from, to) = (self.index_of(client), self.index_of(server));
         let connection = self.network.open_outside(from, to, self.slots[to].incarnation);
         self.emit(client, Trail::NONE, NetworkFact::ConnectionOpened { server, purpose: Purpose::Client, connection });
@@ -46,7 +67,7 @@ impl World {
 
     /// Sends a request on a connection from outside. It is lost if the connection was closed meanwhile.
     pub fn send_on(&mut self, connection: ConnectionNumber, correlation: CorrelationId, request: Request) {
-        self.note(|| WorldInput::Send { connection, correlation, request: request.clone() });
+        self.outside.inputs.note(|| WorldInput::Send { connection, correlation, request: request.clone() });
         let Some((from, to)) = self.network.get(connection).map(|known| (known.client, known.server)) else { return };
         let (client, server) = (self.id(from), self.id(to));
         let message = MessageFacts { correlation, ..request.facts() };
@@ -58,13 +79,13 @@ impl World {
     /// Reports what a client outside does or is told.
     #[track_caller]
     pub fn tell(&mut self, client: ProcessId, fact: ClientFact) {
-        self.note(|| WorldInput::Tell { client, fact: fact.clone().into() });
+        self.outside.inputs.note(|| WorldInput::Tell { client, fact: fact.clone().into() });
         self.emit(client, Trail::NONE, fact);
     }
 
     /// The client outside closes its connection: answers that are still on their way are lost.
     pub fn hang_up(&mut self, connection: ConnectionNumber) {
-        self.note(|| WorldInput::HangUp { connection });
+        self.outside.inputs.note(|| WorldInput::HangUp { connection });
         let Some((from, to)) = self.network.get(connection).map(|known| (known.client, known.server)) else { return };
         let (client, server) = (self.id(from), self.id(to));
         if self.network.close(connection) {
@@ -72,6 +93,31 @@ impl World {
             self.emit(client, Trail::NONE, fact);
             self.leave_connection(connection, DropReason::Closed);
         }
+    }
+
+    /// A client outside makes a call of this API for which the model has not exactly one request. Until [`World::end_call`] its requests
+    /// are parts of that call.
+    pub fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
+        self.outside.inputs.note(|| WorldInput::Call { connection, api: Some(api) });
+        self.network.answers.begin_call(connection, api);
+    }
+
+    /// The answer to that call is ready. Returns whether a fault may harm it: then the answer to one more request stands for it.
+    pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
+        self.outside.inputs.note(|| WorldInput::Call { connection, api: None });
+        self.network.answers.end_call(connection)
+    }
+
+    /// Whether a fault of answers is in force, or an answer is late.
+    #[must_use]
+    pub fn harms_answers(&self) -> bool {
+        self.network.answers.is_active()
+    }
+
+    /// Whether an answer waits for its time to leave.
+    #[must_use]
+    pub fn has_late_answers(&self) -> bool {
+        self.network.answers.has_late()
     }
 
     /// Whether the client's end of a connection from outside is open. A crash of the client closes it.
@@ -82,13 +128,13 @@ impl World {
 
     /// Takes what has arrived for clients outside, in order.
     pub fn take_arrivals(&mut self) -> Vec<Arrival> {
-        std::mem::take(&mut self.arrivals)
+        std::mem::take(&mut self.outside.arrivals)
     }
 
     /// Whether something has arrived for a client outside.
     #[must_use]
     pub fn has_arrivals(&self) -> bool {
-        !self.arrivals.is_empty()
+        !self.outside.arrivals.is_empty()
     }
 
     /// What `RunStarted` says about a run of this scenario.
@@ -119,7 +165,7 @@ impl World {
     pub(super) fn leave(&mut self, flight: Arc<Flight>) {
         let connection = flight.connection;
         if let Some((Input::Message(message), _)) = self.receive(flight) {
-            self.arrivals.push((connection, message));
+            self.outside.arrivals.push((connection, message));
         }
     }
 }

@@ -12,7 +12,7 @@ use std::collections::BinaryHeap;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
 
-use super::fault::FaultTask;
+use super::faults::FaultTask;
 use super::network::Flight;
 use super::process::ProcessIndex;
 use crate::choice::{ChoiceKind, Choices, Odds, Subject};

@@ -8,8 +8,7 @@ use super::world::World;
 use crate::choice::Pin;
 use crate::ids::{BrokerId, ProcessId, Step};
 use crate::node::Node;
-use crate::scenario::FaultAction;
-use crate::time::{Duration, Instant};
+use crate::time::Instant;
 
 /// A fault of a run, with what it has done so far.
 #[derive(Clone, Debug, PartialEq)]
@@ -90,20 +89,7 @@ impl World {
     /// The scripted faults, then the random ones.
     #[must_use]
     pub fn fault_effects(&self) -> Vec<FaultEffect> {
-        let effects = self.faults.iter().map(|(record, is_random)| {
-            let mut effect = record.impact;
-            // A process that is still down or paused is not in the record yet.
-            let stops = matches!(record.spec.action, FaultAction::Crash { .. } | FaultAction::Pause { .. });
-            let span = record.struck.map_or(Duration::ZERO, |struck| self.now.since(struck));
-            for victim in record.victims.iter().filter(|_| stops && !record.is_over) {
-                let slot = &self.slots[victim.index];
-                if self.slots.is_current(*victim) && (!slot.is_up || slot.pauses > 0) {
-                    effect.stopped = effect.stopped.plus(span);
-                }
-            }
-            FaultEffect { text: record.spec.text.clone(), effect, is_random }
-        });
-        effects.collect()
+        self.faults.effects(&self.slots, self.now)
     }
 
     /// The messages in flight with their times of arrival, in no particular order.

@@ -18,7 +18,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use super::fault::FaultTask;
+use super::faults::FaultTask;
 use super::network::{Body, Connection, Flight};
 use super::process::{PendingInput, ProcessIndex};
 use super::world::World;
@@ -197,7 +197,7 @@ impl World {
         // The fault that lost the message may have ended, and another one keeps it back now.
         if let Some(fault) = there.or(back).filter(|fault| recovery.fault != Some(*fault)) {
             recovery.fault = Some(fault);
-            self.add_impact(Some(fault), |impact| impact.held += 1);
+            self.faults.add_impact(Some(fault), |impact| impact.held += 1);
         }
         recovery.back_off(self.now);
         let due = recovery.due;
@@ -310,6 +310,6 @@ impl World {
             let fact = NetworkFact::MessageHeld { sent: flight.sent, to: self.id(flight.to), why, fault };
             self.emit(self.id(flight.from), Trail { cause: flight.sent, origin: flight.origin }, fact);
         }
-        self.add_impact(fault, |impact| impact.held += 1);
+        self.faults.add_impact(fault, |impact| impact.held += 1);
     }
 }

@@ -25,7 +25,7 @@ impl World {
 
     /// Takes what clients have answered to their services since the last call, in order.
     pub fn take_replies(&mut self) -> Vec<(ProcessId, ServiceReply)> {
-        std::mem::take(&mut self.replies)
+        self.outside.take_replies()
     }
 
     /// The life of a process; `None` while it is down.

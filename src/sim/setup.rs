@@ -130,6 +130,10 @@ impl Setup {
         index
     }
 
+    pub(super) fn id(&self, index: ProcessIndex) -> ProcessId {
+        self.process(index).id
+    }
+
     pub(super) fn ids(&self) -> Arc<[ProcessId]> {
         self.processes.iter().map(|process| process.id).collect()
     }

@@ -16,19 +16,19 @@ use std::sync::Arc;
 use super::assertion::guarded;
 use super::disk::SimDisk;
 use super::event_log::EventLog;
-use super::fault_record::Faults;
-use super::inputs::WorldInput;
+use super::faults::Faults;
+use super::chaos::RandomFaults;
 use super::network::Network;
-use super::outside::Arrival;
+use super::outside::Outside;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};
 use super::queue::{Due, EventQueue, Timer};
 use super::roles::Roles;
 use super::script::{Script, ScriptStep};
 use super::setup::Setup;
 use crate::choice::{ChoiceKind, Choices, Pin, Subject};
-use crate::context::{Context, Effect, Input, Machine, Message, Moment, Outbox, ServiceReply};
+use crate::context::{Context, Effect, Input, Machine, Message, Moment, Outbox};
 use crate::event::{Event, Fact, FaultIndex, WorldFact};
-use crate::ids::{ProcessId, Step, VoterKey};
+use crate::ids::{ProcessId, Step};
 use crate::protocol::Response;
 use crate::scenario::{FaultSpec, Scenario, When};
 use crate::time::{Duration, Instant, Trail};
@@ -45,7 +45,7 @@ pub type LocatedEvent = (Event, &'static Location<'static>);
 #[deprecated(note = "renamed to `LocatedEvent`")]
 pub type Told = LocatedEvent;
 
-/// The whole simulated world between two turns.
+/// The whole simulated world between two turns. Its parts keep their own state and decide; the world carries out what they say.
 #[derive(Clone, Debug)]
 pub struct World {
     pub(super) setup: Arc<Setup>,
@@ -55,18 +55,12 @@ pub struct World {
     pub(super) network: Network,
     pub(super) choices: Choices,
     pub(super) faults: Faults,
+    pub(super) chaos: RandomFaults,
     pub(super) roles: Arc<Roles>,
     pub(super) slots: Slots,
     pub(super) scripts: Vec<Script>,
-    /// Voters that a command removes, and until when the admin client repeats it.
-    pub(super) removed_voters: Vec<(VoterKey, Instant)>,
     pub(super) events: EventLog,
-    /// What has arrived for clients outside.
-    pub(super) arrivals: Vec<Arrival>,
-    /// What the clients of services have answered.
-    pub(super) replies: Vec<(ProcessId, ServiceReply)>,
-    /// What it was given since its host last took that; `None`: it is not kept.
-    pub(super) inputs: Option<Vec<WorldInput>>,
+    pub(super) outside: Outside,
     process_changes: Vec<ProcessChange>,
     pub(super) turns: u64,
     pub(super) is_over: bool,
@@ -146,18 +140,16 @@ impl World {
             queue: EventQueue::new(ids),
             choices: Choices::new(seed, scenario.luck, &pins),
             faults: Faults::default(),
+            chaos: RandomFaults::default(),
             roles: Arc::new(Roles::new(setup.first_voters())),
             slots: setup.slots(),
             scripts: setup.scripts(),
             events: EventLog::new(),
-            arrivals: Vec::new(),
-            replies: Vec::new(),
-            inputs: None,
+            outside: Outside::default(),
             process_changes: Vec::new(),
             turns: 0,
             is_over: false,
             failed_assertion: None,
-            removed_voters: Vec::new(),
             setup,
         };
         let run = Arc::new(world.setup.run_facts(scenario, seed, &pins));
@@ -197,8 +189,7 @@ impl World {
     /// The random faults that struck, in order.
     #[must_use]
     pub fn random_faults(&self) -> Vec<FaultSpec> {
-        let struck = self.faults.iter().filter(|(record, is_random)| *is_random && record.struck.is_some());
-        struck.map(|(record, _)| FaultSpec::clone(&record.spec)).collect()
+        self.faults.random_struck()
     }
 
     /// Advances to the next turn. `None` when the run is over; its last event is then `RunEnded`.
@@ -212,7 +203,7 @@ impl World {
 
     /// Advances to the next turn that begins at `end` or before. `None` when there is none: the time is then `end`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
-        self.note_advance(end);
+        self.outside.inputs.note_advance(end, &self.queue);
         let end = end.min(self.setup.end);
         while !self.is_over {
             let Some((at, due)) = self.queue.pop(end, &mut self.choices) else {

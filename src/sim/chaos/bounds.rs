@@ -25,20 +25,19 @@
 //!
 //! Invariant: within these bounds every check must hold, but for what `spare = "none"` gives up. A scenario that goes beyond them scripts its faults.
 
-use std::sync::Arc;
-
+use super::RandomFaults;
 use crate::config::TopicConfig;
-use crate::event::{CrashKind, DiskFault, FaultFact, FaultIndex, PartitionFacts};
+use crate::event::{CrashKind, DiskFault, PartitionFacts};
 use crate::ids::{BrokerId, BrokerSet, DirectoryId, ProcessId, TopicPartition, VoterKey};
 use crate::scenario::ChaosKind;
-use crate::sim::fault::is_random;
-use crate::sim::process::{Instance, ProcessIndex, RandomDiskFault, Slot, worse};
-use crate::sim::world::World;
-use crate::time::{Instant, Trail};
+use crate::sim::process::{ProcessIndex, RandomDiskFault, Slot, Slots};
+use crate::sim::roles::Roles;
+use crate::sim::setup::Setup;
+use crate::time::Instant;
 
 /// Whether a broker that crashed with losses may restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Restart {
+pub(super) enum Restart {
     Now,
     /// Its copies still count.
     Later,
@@ -46,14 +45,17 @@ enum Restart {
     WithoutLoss,
 }
 
-impl World {
-    /// Whether a random fault of this kind may strike a process now.
-    #[must_use]
-    pub fn may_be_struck(&self, process: ProcessId, kind: ChaosKind) -> bool {
-        self.may_strike(kind, self.index_of(process))
-    }
+/// What the bounds are judged from, at one instant.
+pub(in crate::sim) struct Bounds<'w> {
+    pub(super) setup: &'w Setup,
+    pub(super) slots: &'w Slots,
+    pub(super) roles: &'w Roles,
+    pub(super) chaos: &'w RandomFaults,
+    pub(super) now: Instant,
+}
 
-    /// The same, by the index of the process.
+impl Bounds<'_> {
+    /// Whether a random fault of this kind may strike a process now.
     pub(super) fn may_strike(&self, kind: ChaosKind, index: ProcessIndex) -> bool {
         let slot = &self.slots[index];
         let is_well = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
@@ -107,7 +109,7 @@ impl World {
     /// The voters that a command may still remove.
     pub(super) fn removals_in_flight(&self) -> impl Iterator<Item = VoterKey> {
         let is_open = |(voter, until): &&(VoterKey, Instant)| *until > self.now && self.roles.voters().contains(voter);
-        self.removed_voters.iter().filter(is_open).map(|(voter, _)| *voter)
+        self.chaos.removed_voters.iter().filter(is_open).map(|(voter, _)| *voter)
     }
 
     fn voters_can_miss(&self, voters: &[VoterKey], index: ProcessIndex) -> bool {
@@ -125,7 +127,7 @@ impl World {
 
     fn unavailable_of<'a>(&self, voters: impl Iterator<Item = &'a VoterKey>) -> usize {
         let is_unavailable = |key: &&VoterKey| {
-            let slot = &self.slots[self.index_of(key.voter)];
+            let slot = &self.slots[self.setup.index_of(key.voter)];
             let is_known = key.directory.is_none_or(|directory| directory == directory_of(slot));
             !slot.is_up
                 || slot.pauses > 0
@@ -209,32 +211,7 @@ impl World {
         usize::try_from(config.min_insync_replicas).unwrap_or(usize::MAX).min(facts.replicas.len())
     }
 
-    /// Whether the victim of a random fault may restart now. Undoes the losses of its disk if it has the last copy of a partition.
-    pub(in crate::sim) fn may_restart(&mut self, fault: FaultIndex, victim: Option<Instance>) -> bool {
-        let Some(victim) = victim else { return true };
-        let slot = &self.slots[victim.index];
-        let ProcessId::Broker(broker) = slot.id else { return true };
-        if slot.is_up || !self.slots.is_current(victim) || slot.last_crash == CrashKind::Process || !is_random(fault) {
-            return true;
-        }
-        match self.restart_of(broker) {
-            Restart::Now => true,
-            Restart::Later => false,
-            Restart::WithoutLoss => {
-                let slot = &mut self.slots[victim.index];
-                slot.last_crash = CrashKind::Process;
-                Arc::make_mut(&mut slot.disk).make_whole();
-                if let Some(disk_fault) = slot.disk_fault {
-                    self.end_disk_fault(disk_fault.fault, victim.index);
-                }
-                self.add_impact(Some(fault), |impact| impact.was_spared = true);
-                self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultSpared { fault, target: ProcessId::Broker(broker) });
-                true
-            }
-        }
-    }
-
-    fn restart_of(&self, broker: BrokerId) -> Restart {
+    pub(super) fn restart_of(&self, broker: BrokerId) -> Restart {
         let distrusted = self.distrusted().with(broker);
         let mut must_wait = self.roles.is_unfenced(broker);
         let spares_single = self.setup.spares_single_copies;
@@ -268,25 +245,14 @@ impl World {
         }
     }
 
-    /// Notes that a fault has struck a call of this server's disk.
-    pub(in crate::sim) fn suspect_disk(&mut self, index: ProcessIndex, fault: FaultIndex, struck: DiskFault) {
-        let loss = self.worst_loss(index, struck);
-        if !is_random(fault) || loss == CrashKind::Process {
-            return;
-        }
-        let slot = &mut self.slots[index];
-        slot.suspected_loss = Some(slot.suspected_loss.map_or(loss, |old| worse(old, loss)));
+    /// The key under which a controller votes with the disk that it has now.
+    pub(super) fn key_of(&self, process: ProcessId) -> VoterKey {
+        let directory = self.setup.is_voter_uuid_on.then(|| directory_of(&self.slots[self.setup.index_of(process)]));
+        VoterKey { voter: process, directory }
     }
 
-    /// At the end of a random fault, turns off the machines whose disks it has struck.
-    pub(in crate::sim) fn retire_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
-        for victim in victims.iter().copied() {
-            self.end_disk_fault(fault, victim.index);
-            let slot = &self.slots[victim.index];
-            if slot.is_up && self.slots.is_current(victim) && slot.suspected_loss.is_some() {
-                self.crash(victim.index, CrashKind::Power, Some(fault), Trail::NONE);
-            }
-        }
+    pub(super) fn id(&self, index: ProcessIndex) -> ProcessId {
+        self.slots[index].id
     }
 }
 
@@ -297,7 +263,7 @@ fn tolerated(voters: usize) -> usize {
 }
 
 /// The directory id of a voter with this slot's disk.
-pub(super) fn directory_of(slot: &Slot) -> DirectoryId {
+fn directory_of(slot: &Slot) -> DirectoryId {
     DirectoryId(slot.formatted_by.0)
 }
 

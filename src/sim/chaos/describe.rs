@@ -1,17 +1,16 @@
 //! The description of a random fault in one line. It is part of the `FaultDrawn` event, so every word of it counts in the trace
 //! hash.
 
-use super::PERCENT;
+use super::draw::PERCENT;
 use crate::context::Command;
 use crate::protocol::Request;
 use crate::scenario::{ChaosKind, FaultAction, Target};
-use crate::sim::world::World;
+use crate::sim::setup::Setup;
 
-impl World {
-    pub(super) fn describe(&self, kind: ChaosKind, action: &FaultAction) -> String {
+    pub(super) fn describe(setup: &Setup, kind: ChaosKind, action: &FaultAction) -> String {
         let names = |targets: &[Target]| {
             let names = targets.iter().map(|target| match target {
-                Target::Process(id) => self.setup.name(*id),
+                Target::Process(id) => setup.name(*id),
                 Target::Role(_) => "a role".to_owned(),
             });
             names.collect::<Vec<_>>().join(" ")
@@ -25,7 +24,7 @@ impl World {
             | FaultAction::Pause { targets }
             | FaultAction::Disk { targets, .. } => format!("{name} {}", names(targets)),
             FaultAction::LoseFile { target, .. } => format!("{name} {}", names(std::slice::from_ref(target))),
-            FaultAction::Order(command) => format!("{name}{}", self.describe_order(command)),
+            FaultAction::Order(command) => format!("{name}{}", describe_order(setup, command)),
             FaultAction::Cut { from, to, one_way } => {
                 format!("{name} {} {} {}", names(from), if *one_way { "->" } else { "|" }, names(to))
             }
@@ -44,7 +43,7 @@ impl World {
         }
     }
 
-    fn describe_order(&self, command: &Command) -> String {
+    fn describe_order(setup: &Setup, command: &Command) -> String {
         match command {
             Command::Ask(Request::AlterPartitionReassignments(request)) => {
                 let moves = request.partitions.iter().map(|moved| {
@@ -57,9 +56,8 @@ impl World {
                 });
                 moves.collect()
             }
-            Command::Ask(Request::AddRaftVoter(request)) => format!(" {} joins", self.setup.name(request.voter.voter)),
-            Command::Ask(Request::RemoveRaftVoter(request)) => format!(" {} leaves", self.setup.name(request.voter.voter)),
+            Command::Ask(Request::AddRaftVoter(request)) => format!(" {} joins", setup.name(request.voter.voter)),
+            Command::Ask(Request::RemoveRaftVoter(request)) => format!(" {} leaves", setup.name(request.voter.voter)),
             _ => String::new(),
         }
     }
-}

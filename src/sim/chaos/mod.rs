@@ -1,8 +1,9 @@
 //! Random faults, within what Kafka promises to survive.
 //!
 //! * `bounds`: which faults may strike which process now, so that every promise still holds.
-//! * `orders`: random commands of an operator: reassignments, elections, changes of voters.
-//! * `describe`: a random fault in one line.
+//! * `draw`: one random fault within them. `orders`: random commands of an operator. `describe`: a random fault in one line.
+//!
+//! These parts only read the world. What it does with their answers stands here.
 //!
 //! A crash happens at once or in the middle of the victim's next turn. What a disk loses is drawn when the machine restarts. No
 //! random fault lasts beyond the end of `[chaos]`, except that a controlled shutdown takes as long as it needs.
@@ -11,72 +12,89 @@
 
 mod bounds;
 mod describe;
+mod draw;
 mod orders;
 
-use std::ops::RangeInclusive;
+use std::sync::Arc;
 
-use super::fault::FaultTask;
-use super::process::ProcessIndex;
+use self::bounds::{Bounds, Restart};
+use self::draw::{Draw, Drawn};
+use super::faults::{FaultTask, is_random};
+use super::process::{Instance, PendingInput, ProcessIndex, worse};
 use super::world::World;
-use crate::choice::{ChoiceKind, Odds, Subject};
-use crate::event::{CrashKind, DiskFault, FaultFact};
-use crate::ids::ProcessId;
-use crate::scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
+use crate::choice::{ChoiceKind, Choices, Odds, Subject};
+use crate::context::Command;
+use crate::event::{CrashKind, DiskFault, FaultFact, FaultIndex};
+use crate::ids::{ProcessId, VoterKey};
+use crate::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest, Request};
+use crate::scenario::{Chaos, ChaosKind};
 use crate::time::{Duration, Instant, Trail};
 
+/// How long the admin client repeats a command that nobody carries out.
+const ADMIN_PATIENCE: Duration = Duration::from_secs(60);
 /// How often a process that may not restart yet is checked again.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// A random crash happens at once or after one of this many effects of the victim's next turn.
 const CRASH_POINTS: u64 = 6;
-/// The shortest and the longest random delay of messages.
-const DELAY: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(200);
-/// The shortest and the longest glitch of a network.
-const GLITCH: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_millis(2_000);
-/// How long the cuts of a random flapping link last, and the times between them.
-const FLAP: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(300);
-/// The shortest and the longest random stall of a disk call.
-const STALL: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(400);
-/// How many calls a random stall strikes. A start that recovers a log makes hundreds of calls in one turn; if all of them stalled,
-/// the broker would be busy until long after the end of the fault.
-const STALLED_CALLS: u32 = 20;
-/// The range of random losses, in percent of the messages.
-const LOSS_PERCENT: RangeInclusive<u64> = 1..=15;
-/// The range of random duplications, in percent of the requests.
-const DUPLICATE_PERCENT: RangeInclusive<u64> = 5..=50;
-/// One percent in parts per million.
-const PERCENT: u32 = 10_000;
-/// The largest random jump of a wall clock in ms, forwards or backwards.
-const JUMP_MS: u64 = 5_000;
-/// The largest random drift of clocks in parts per million, too fast or too slow.
-const DRIFT_PPM: u64 = 50_000;
+/// What random faults remember, besides what the slot of each process says about its disk.
+#[derive(Clone, Debug, Default)]
+pub(super) struct RandomFaults {
+    /// Voters that a command removes, and until when the admin client repeats it.
+    removed_voters: Vec<(VoterKey, Instant)>,
+}
+
+impl RandomFaults {
+    /// The admin client gets a command.
+    fn note_order(&mut self, command: &Command, now: Instant) {
+        if let Command::Ask(Request::RemoveRaftVoter(request)) = command {
+            self.removed_voters.retain(|(_, until)| *until > now);
+            self.removed_voters.push((request.voter, now.plus(ADMIN_PATIENCE)));
+        }
+    }
+}
+
+    /// The last effect of its next turn that a crashing process still has; 0: it crashes at once.
+    pub(super) fn draw_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
+        let subject = Subject::of(victim);
+        let point = choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 });
+        u32::try_from(point).expect("there are few crash points")
+    }
+
+    /// The same for a scripted crash: 0, unless it is pinned.
+    pub(super) fn pinned_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
+        let subject = Subject::of(victim);
+        let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
+        let pinned = choices.pinned(ChoiceKind::CrashPoint, subject, nth).unwrap_or(0);
+        u32::try_from(pinned.min(CRASH_POINTS)).expect("there are few crash points")
+    }
 
 impl World {
+    /// What random faults may do now.
+    pub(super) fn bounds(&self) -> Bounds<'_> {
+        Bounds { setup: &self.setup, slots: &self.slots, roles: &self.roles, chaos: &self.chaos, now: self.now }
+    }
+
     /// Draws a random fault, lets it strike, and schedules the next.
     pub(super) fn draw_fault(&mut self) {
         let Some(chaos) = self.setup.chaos.clone().filter(|_| self.faults.may_add_random()) else { return };
         // First, since a draw without a victim must not end the series.
         self.schedule_random_fault(&chaos, self.now);
-        let Some(kind) = self.draw_kind(&chaos) else { return };
-        let spans = if kind == ChaosKind::Glitch { GLITCH } else { chaos.lasts_min..=chaos.lasts_max };
-        let lasts = self.range_span(kind as u64 * 2, spans).min(chaos.until.since(self.now));
-        let Some(action) = self.draw_action(kind) else {
-            let text = format!("{} {}: nobody to strike", self.now, kind.word());
-            let fault = self.faults.add_random(FaultSpec::drawn(self.now, None, FaultAction::nothing(), text));
-            self.add_impact(Some(fault), |impact| impact.was_missed = true);
-            self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
-            return;
-        };
-        let span = match action {
-            FaultAction::Order(_) => String::new(),
-            FaultAction::ShutDown { .. } => format!(", back after {lasts}"),
-            _ => format!(", for {lasts}"),
-        };
-        let text = format!("{} {}{span}", self.now, self.describe(kind, &action));
-        // A command has no duration, but it ends with an event like every fault.
-        let lasts = if matches!(action, FaultAction::Order(_)) { Duration::ZERO } else { lasts };
-        let fault = self.faults.add_random(FaultSpec::drawn(self.now, Some(lasts), action, text.clone()));
-        self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultDrawn { fault, text: text.into() });
-        self.run_fault_task(FaultTask::Strike(fault));
+        // Not `self.bounds()`, which would borrow the choices as well.
+        let bounds = Bounds { setup: &self.setup, slots: &self.slots, roles: &self.roles, chaos: &self.chaos, now: self.now };
+        match (Draw { bounds, choices: &mut self.choices }).fault(&chaos) {
+            None => {}
+            Some(Drawn::Misses(spec)) => {
+                let fault = self.faults.add_random(spec);
+                self.faults.add_impact(Some(fault), |impact| impact.was_missed = true);
+                self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
+            }
+            Some(Drawn::Strikes(spec)) => {
+                let text = spec.text.clone().into();
+                let fault = self.faults.add_random(spec);
+                self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultDrawn { fault, text });
+                self.run_fault_task(FaultTask::Strike(fault));
+            }
+        }
     }
 
     /// Schedules the next random fault, unless `[chaos]` is over by then.
@@ -90,169 +108,82 @@ impl World {
         }
     }
 
-    /// The last effect of its next turn that a crashing process still has; 0: it crashes at once.
-    pub(super) fn draw_crash_point(&mut self, victim: ProcessIndex) -> u32 {
-        let subject = Subject::of(self.id(victim));
-        let point = self.choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 });
-        u32::try_from(point).expect("there are few crash points")
+    /// Whether a random fault of this kind may strike a process now.
+    #[must_use]
+    pub fn may_be_struck(&self, process: ProcessId, kind: ChaosKind) -> bool {
+        self.bounds().may_strike(kind, self.index_of(process))
     }
 
-    /// The same for a scripted crash: 0, unless it is pinned.
-    pub(super) fn pinned_crash_point(&mut self, victim: ProcessIndex) -> u32 {
-        let subject = Subject::of(self.id(victim));
-        let (_, nth) = self.choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
-        let pinned = self.choices.pinned(ChoiceKind::CrashPoint, subject, nth).unwrap_or(0);
-        u32::try_from(pinned.min(CRASH_POINTS)).expect("there are few crash points")
-    }
-
-    fn draw_kind(&mut self, chaos: &Chaos) -> Option<ChaosKind> {
-        let drawn = self.choices.choose(ChoiceKind::FaultKind, Subject::default(), Odds::one_of(chaos.kinds.len()));
-        chaos.kinds.get(usize::try_from(drawn).ok()?).copied()
-    }
-
-    /// Draws the victim and the strength of a fault. `None` when no process may be struck.
-    fn draw_action(&mut self, kind: ChaosKind) -> Option<FaultAction> {
-        if matches!(kind, ChaosKind::Reassign | ChaosKind::Elect | ChaosKind::Voter) {
-            return self.draw_order(kind).map(FaultAction::Order);
+    /// Whether the victim of a random fault may restart now. Undoes the losses of its disk if it has the last copy of a partition.
+    pub(super) fn may_restart(&mut self, fault: FaultIndex, victim: Option<Instance>) -> bool {
+        let Some(victim) = victim else { return true };
+        let slot = &self.slots[victim.index];
+        let ProcessId::Broker(broker) = slot.id else { return true };
+        if slot.is_up || !self.slots.is_current(victim) || slot.last_crash == CrashKind::Process || !is_random(fault) {
+            return true;
         }
-        let victim = self.draw_victim(kind)?;
-        let target = Target::Process(self.id(victim));
-        let from = vec![target.clone()];
-        let strength = kind as u64 * 2 + 1;
-        Some(match kind {
-            ChaosKind::Crash | ChaosKind::ClientCrash => FaultAction::Crash { targets: from, kind: CrashKind::Process },
-            ChaosKind::Power => FaultAction::Crash { targets: from, kind: CrashKind::Power },
-            ChaosKind::DiskReplaced => FaultAction::Crash { targets: from, kind: CrashKind::DiskReplaced },
-            ChaosKind::Pause | ChaosKind::ClientPause => FaultAction::Pause { targets: from },
-            ChaosKind::ShutDown | ChaosKind::ClientClose => FaultAction::ShutDown { targets: from },
-            ChaosKind::Cut | ChaosKind::Glitch => FaultAction::Cut { from, to: self.draw_peers(victim, kind), one_way: false },
-            ChaosKind::Flap => {
-                let every = self.range_span(strength, FLAP);
-                FaultAction::Flap { from, to: self.draw_peers(victim, kind), one_way: false, every }
+        match self.bounds().restart_of(broker) {
+            Restart::Now => true,
+            Restart::Later => false,
+            Restart::WithoutLoss => {
+                let slot = &mut self.slots[victim.index];
+                slot.last_crash = CrashKind::Process;
+                Arc::make_mut(&mut slot.disk).make_whole();
+                if let Some(disk_fault) = slot.disk_fault {
+                    self.end_disk_fault(disk_fault.fault, victim.index);
+                }
+                self.faults.add_impact(Some(fault), |impact| impact.was_spared = true);
+                self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultSpared { fault, target: ProcessId::Broker(broker) });
+                true
             }
-            ChaosKind::Jitter => {
-                let most = self.range_span(strength, DELAY);
-                let to = self.draw_peers(victim, kind);
-                FaultAction::Jitter { from, to, least: Duration::ZERO, most, only: None }
-            }
-            ChaosKind::CutOneWay => {
-                let peers = self.draw_peers(victim, kind);
-                let is_inward = self.range(strength, 0..=1) == 1;
-                let (from, to) = if is_inward { (peers, from) } else { (from, peers) };
-                FaultAction::Cut { from, to, one_way: true }
-            }
-            ChaosKind::Loss => {
-                let ppm = self.range_percent(strength, LOSS_PERCENT);
-                FaultAction::Loss { from, to: self.draw_peers(victim, kind), ppm, only: None }
-            }
-            ChaosKind::Delay => {
-                let by = self.range_span(strength, DELAY);
-                FaultAction::Delay { from, to: self.draw_peers(victim, kind), by, only: None }
-            }
-            ChaosKind::Duplicate => {
-                // Only requests are duplicated, so the victim is their receiver.
-                let ppm = self.range_percent(strength, DUPLICATE_PERCENT);
-                FaultAction::Duplicate { from: self.draw_peers(victim, kind), to: from, ppm, only: None }
-            }
-            ChaosKind::ClockJump => FaultAction::ClockJump { target, by_us: self.range_around(strength, JUMP_MS) * 1_000 },
-            ChaosKind::ClockDrift => {
-                let ppm = self.range_around(strength, DRIFT_PPM);
-                FaultAction::ClockDrift { target, ppm: i32::try_from(ppm).expect("the range is small") }
-            }
-            ChaosKind::WriteFails
-            | ChaosKind::ReadFails
-            | ChaosKind::SyncFails
-            | ChaosKind::SyncLies
-            | ChaosKind::ShortRead
-            | ChaosKind::BitRot
-            | ChaosKind::MisdirectedWrite
-            | ChaosKind::Full
-            | ChaosKind::Stalls => FaultAction::Disk {
-                targets: from,
-                fault: kind.disk_fault()?,
-                file: None,
-                times: (kind == ChaosKind::Stalls).then_some(STALLED_CALLS),
-                stall: self.range_span(strength, STALL),
-            },
-            ChaosKind::Reassign | ChaosKind::Elect | ChaosKind::Voter => return None,
-        })
-    }
-
-    fn draw_victim(&mut self, kind: ChaosKind) -> Option<ProcessIndex> {
-        let candidates = self.setup.indexes().filter(|index| self.may_strike(kind, *index)).collect::<Vec<_>>();
-        let drawn =
-            self.choices.choose(ChoiceKind::FaultTarget, Subject::default().about(kind as u64), Odds::one_of(candidates.len()));
-        candidates.get(usize::try_from(drawn).ok()?).copied()
-    }
-
-    /// The other ends of the links that a fault strikes: all other processes, or some of them.
-    fn draw_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
-        let others = self.setup.indexes().filter(|index| *index != victim).map(|index| self.id(index)).collect::<Vec<_>>();
-        let mask = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
-        let subject = Subject::of(self.id(victim)).about(kind as u64);
-        let drawn = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
-        // The two lowest bits choose all peers in three of four cases. Otherwise each further bit chooses one, and there is at
-        // least one.
-        let has_all = drawn % 4 != 3;
-        let chosen = |number: &usize| has_all || (drawn >> (2 + *number % 62)) & 1 == 1;
-        let mut peers = others.iter().enumerate().filter(|(number, _)| chosen(number)).map(|(_, id)| *id).collect::<Vec<_>>();
-        if peers.is_empty() {
-            peers.extend(others.first());
-        }
-        peers.into_iter().map(Target::Process).collect()
-    }
-
-    /// Draws a strength or a duration. `what` tells the draws for one fault apart.
-    fn range(&mut self, what: u64, range: RangeInclusive<u64>) -> u64 {
-        let (low, high) = range.into_inner();
-        let odds = Odds::Range { low, high, quiet: low + (high - low) / 2 };
-        self.choices.choose(ChoiceKind::FaultSpan, Subject::default().about(what), odds)
-    }
-
-    /// Draws a percentage. Returns parts per million.
-    fn range_percent(&mut self, what: u64, range: RangeInclusive<u64>) -> u32 {
-        u32::try_from(self.range(what, range)).expect("a percentage is small") * PERCENT
-    }
-
-    /// Draws a time in whole ms, so that its text in a scenario is exact.
-    fn range_span(&mut self, what: u64, range: RangeInclusive<Duration>) -> Duration {
-        Duration::from_millis(self.range(what, range.start().as_millis().max(1)..=range.end().as_millis().max(1)))
-    }
-
-    /// Draws a number from `-most` to `most`.
-    fn range_around(&mut self, what: u64, most: u64) -> i64 {
-        let drawn = self.range(what, 0..=most * 2);
-        i64::try_from(drawn).expect("the ranges are small") - i64::try_from(most).expect("the ranges are small")
-    }
-}
-
-impl FaultAction {
-    /// The action of a fault without a target: a cut of no links.
-    fn nothing() -> Self {
-        Self::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
-    }
-}
-
-impl FaultSpec {
-    fn drawn(at: Instant, lasts: Option<Duration>, action: FaultAction, text: String) -> Self {
-        Self { when: When::At(at), action, lasts, text, line: 0 }
-    }
-}
-
-impl ChaosKind {
-    /// `None` for kinds that are not about disks.
-    fn disk_fault(self) -> Option<DiskFault> {
-        match self {
-            Self::WriteFails => Some(DiskFault::WriteFailed),
-            Self::ReadFails => Some(DiskFault::ReadFailed),
-            Self::SyncFails => Some(DiskFault::SyncFailed),
-            Self::SyncLies => Some(DiskFault::SyncLied),
-            Self::ShortRead => Some(DiskFault::ShortRead),
-            Self::BitRot => Some(DiskFault::BitRot),
-            Self::MisdirectedWrite => Some(DiskFault::MisdirectedWrite),
-            Self::Full => Some(DiskFault::Full),
-            Self::Stalls => Some(DiskFault::Stalled),
-            _ => None,
         }
     }
+
+    /// Notes that a fault has struck a call of this server's disk.
+    pub(super) fn suspect_disk(&mut self, index: ProcessIndex, fault: FaultIndex, struck: DiskFault) {
+        let loss = self.bounds().worst_loss(index, struck);
+        if !is_random(fault) || loss == CrashKind::Process {
+            return;
+        }
+        let slot = &mut self.slots[index];
+        slot.suspected_loss = Some(slot.suspected_loss.map_or(loss, |old| worse(old, loss)));
+    }
+
+    /// At the end of a random fault, turns off the machines whose disks it has struck.
+    pub(super) fn retire_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
+        for victim in victims.iter().copied() {
+            self.end_disk_fault(fault, victim.index);
+            let slot = &self.slots[victim.index];
+            if slot.is_up && self.slots.is_current(victim) && slot.suspected_loss.is_some() {
+                self.crash(victim.index, CrashKind::Power, Some(fault), Trail::NONE);
+            }
+        }
+    }
+
+    /// Gives the admin client a command.
+    pub(super) fn give_order(&mut self, fault: FaultIndex, command: Command) {
+        self.order(command);
+        self.faults.add_impact(Some(fault), |impact| impact.orders += 1);
+    }
+
+    fn order(&mut self, command: Command) {
+        self.chaos.note_order(&command, self.now);
+        let admin = self.setup.admin();
+        if self.slots[admin].is_up {
+            self.deliver_after_faults(admin, PendingInput::Command(command));
+        }
+    }
+
+    /// Replaces a voter that restarted with a new disk. Its directory id is new, so the quorum counts it as another voter
+    /// (KIP-853).
+    pub(super) fn replace_voter(&mut self, index: ProcessIndex) {
+        let process = self.id(index);
+        let lost = self.roles.voters().iter().find(|key| key.voter == process).copied();
+        // Without directory ids the quorum takes the server with its new disk for the same voter.
+        let Some(lost) = lost.filter(|key| key.directory.is_some()) else { return };
+        // Removed first: the quorum refuses a second voter with the same server id (DUPLICATE_VOTER).
+        self.order(Command::Ask(RemoveRaftVoterRequest { voter: lost }.into()));
+        self.order(Command::Ask(AddRaftVoterRequest { voter: self.bounds().key_of(process) }.into()));
+    }
+
 }

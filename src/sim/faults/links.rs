@@ -4,13 +4,13 @@
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
 
-use super::process::ProcessIndex;
+use crate::sim::process::ProcessIndex;
 use crate::event::FaultIndex;
 use crate::scenario::MessageSpec;
 use crate::time::Duration;
 
 #[derive(Clone, Debug)]
-pub(super) struct LinkFault {
+pub(in crate::sim) struct LinkFault {
     pub fault: FaultIndex,
     /// The senders.
     pub from: SortedSet<ProcessIndex>,
@@ -25,7 +25,7 @@ pub(super) struct LinkFault {
 
 /// What happens to the messages of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum LinkEffect {
+pub(in crate::sim) enum LinkEffect {
     Cut,
     /// How many in a million are lost.
     Loss(u32),
@@ -37,11 +37,11 @@ pub(super) enum LinkEffect {
 
 /// The link faults in force. Clones of a world share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LinkFaults(Arc<Vec<LinkFault>>);
+pub(in crate::sim) struct LinkFaults(Arc<Vec<LinkFault>>);
 
 /// What the faults in force do to one message, besides cuts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct MessageFaults {
+pub(in crate::sim) struct MessageFaults {
     /// The fault with the highest probability of loss, and that in parts per million.
     pub loss: Option<(FaultIndex, u32)>,
     /// The first fault that delays it, and the sum of all delays.
@@ -59,30 +59,30 @@ impl LinkFault {
     }
 
     /// Every link that it applies to, as sender and receiver, in order.
-    pub(super) fn links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
+    pub(in crate::sim) fn links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
         let pairs = self.from.iter().flat_map(|from| self.to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
         pairs.flat_map(|(from, to)| [Some((from, to)), self.is_both_ways.then_some((to, from))]).flatten().collect()
     }
 }
 
 impl LinkFaults {
-    pub(super) fn begin(&mut self, link_fault: LinkFault) {
+    pub(in crate::sim) fn begin(&mut self, link_fault: LinkFault) {
         Arc::make_mut(&mut self.0).push(link_fault);
     }
 
     /// Ends what a fault does to links, and returns it.
-    pub(super) fn end(&mut self, fault: FaultIndex) -> Option<LinkFault> {
+    pub(in crate::sim) fn end(&mut self, fault: FaultIndex) -> Option<LinkFault> {
         let index = self.0.iter().position(|link_fault| link_fault.fault == fault)?;
         Some(Arc::make_mut(&mut self.0).remove(index))
     }
 
     /// The fault that cuts a link.
-    pub(super) fn cut(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
+    pub(in crate::sim) fn cut(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
         self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
     }
 
     /// What faults do to a message on a link that is not cut. `message` is `None` for a reset.
-    pub(super) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
+    pub(in crate::sim) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
         let mut faults = MessageFaults::default();
         for LinkFault { fault, effect, only, .. } in self.0.iter().filter(|link_fault| link_fault.holds(from, to)) {
             // A reset belongs to no API, so a fault for one kind of message does not apply to it.

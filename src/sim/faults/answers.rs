@@ -7,16 +7,15 @@
 //!
 //! A client outside may make one call with several requests of the model, or with none, see [`World::begin_call`].
 //!
-//! Invariant: only while there is such a fault, or a call that one has struck, does the network have any of this state.
+//! Invariant: only while there is such a fault, or a call that one has struck, does this part hold anything.
 
 use tribunal_model::sorted::SortedMap;
 
-use super::carry::wants_answer;
-use super::fault::FaultTask;
-use super::inputs::WorldInput;
-use super::process::ProcessIndex;
-use super::roles::Roles;
-use super::world::World;
+use crate::sim::carry::wants_answer;
+use crate::sim::faults::FaultTask;
+use crate::sim::process::ProcessIndex;
+use crate::sim::roles::Roles;
+use crate::sim::world::World;
 use crate::context::{Effect, Outgoing, Payload, ReplyTo};
 use crate::error::ErrorCode;
 use crate::event::{ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
@@ -27,7 +26,7 @@ use crate::time::{Duration, Trail};
 
 /// The faults in force, and the calls that they have struck.
 #[derive(Clone, Debug, Default)]
-pub(super) struct AnswerFaults {
+pub(in crate::sim) struct AnswerFaults {
     /// In the order in which they struck.
     rules: Vec<AnswerRule>,
     /// The calls that are being served and will be harmed.
@@ -100,6 +99,63 @@ impl AnswerRule {
 }
 
 impl AnswerFaults {
+    pub(super) fn begin(&mut self, fault: FaultIndex, spec: &AnswerSpec) {
+        self.rules.push(AnswerRule { fault, spec: spec.clone(), calls: 0, left: spec.times });
+    }
+
+    pub(super) fn end(&mut self, fault: FaultIndex) {
+        self.rules.retain(|rule| rule.fault != fault);
+    }
+
+    /// Whether a fault is in force, or a call that one has struck is not over.
+    pub(in crate::sim) fn is_active(&self) -> bool {
+        !(self.rules.is_empty() && self.struck.is_empty() && self.late.is_empty() && self.calls.is_empty())
+    }
+
+    pub(in crate::sim) fn has_late(&self) -> bool {
+        !self.late.is_empty()
+    }
+
+    /// A client outside begins a call in parts.
+    pub(in crate::sim) fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
+        if self.is_active() {
+            self.calls.insert(connection, CallInParts { api, is_decided: false, is_ending: false });
+        }
+    }
+
+    /// The answer to that call is ready. Returns whether a fault may harm it.
+    pub(in crate::sim) fn end_call(&mut self, connection: ConnectionNumber) -> bool {
+        let is_struck = self.struck.get_mut(&connection).is_some_and(|harm| {
+            // It has had its effect.
+            harm.refusal = None;
+            *harm != CallHarm::default()
+        });
+        if !is_struck {
+            self.struck.remove(&connection);
+        }
+        let Some(part) = self.calls.get_mut(&connection) else { return false };
+        part.is_ending = is_struck || !part.is_decided;
+        if part.is_ending {
+            return true;
+        }
+        self.calls.remove(&connection);
+        false
+    }
+
+    /// A client has closed a connection, and will not end its call.
+    pub(in crate::sim) fn forget_call(&mut self, connection: ConnectionNumber) {
+        self.calls.remove(&connection);
+    }
+
+    /// A server has ended, and with it the connections that are `over`. Returns its late answers, which will never leave.
+    fn end_server(&mut self, server: ProcessIndex, is_over: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
+        self.struck.retain(|number, _| !is_over(*number));
+        self.calls.retain(|number, _| !is_over(*number));
+        let (unsent, late): (SortedMap<_, _>, _) = std::mem::take(&mut self.late).into_iter().partition(|(_, (from, _))| *from == server);
+        self.late = late;
+        unsent.into_iter().map(|(_, (_, outgoing))| outgoing).collect()
+    }
+
     /// What happens to a call. Each fault counts it.
     fn decide(&mut self, call: &Call<'_>) -> CallHarm {
         let mut harm = CallHarm::default();
@@ -120,37 +176,18 @@ impl AnswerFaults {
         harm
     }
 
-    fn is_idle(&self) -> bool {
-        self.rules.is_empty() && self.struck.is_empty() && self.late.is_empty() && self.calls.is_empty()
-    }
 }
 
 impl World {
-    pub(super) fn begin_answer_fault(&mut self, fault: FaultIndex, spec: &AnswerSpec) {
-        let rule = AnswerRule { fault, spec: spec.clone(), calls: 0, left: spec.times };
-        self.network.answers.get_or_insert_default().rules.push(rule);
-    }
-
-    pub(super) fn end_answer_fault(&mut self, fault: FaultIndex) {
-        if let Some(faults) = &mut self.network.answers {
-            faults.rules.retain(|rule| rule.fault != fault);
-        }
-        self.forget_idle_answers();
-    }
-
-    fn forget_idle_answers(&mut self) {
-        self.network.answers.take_if(|faults| faults.is_idle());
-    }
-
     /// A server reads a request. Returns whether a fault refuses it: its client then has the answer, and the machine does not get it.
-    pub(super) fn refuses(&mut self, server: ProcessIndex, request: &Request, reply_to: ReplyTo, delivered: Step) -> bool {
+    pub(in crate::sim) fn refuses(&mut self, server: ProcessIndex, request: &Request, reply_to: ReplyTo, delivered: Step) -> bool {
         let ReplyTo { client, connection, purpose, correlation, origin } = reply_to;
         // Without an answer there is nothing to harm. And brokers have the faults of links.
         if !matches!(client, ProcessId::Client(_)) || !wants_answer(request) {
             return false;
         }
         let from = self.index_of(client);
-        let Some(faults) = &mut self.network.answers else { return false };
+        let faults = &mut self.network.answers;
         let part = faults.calls.get_mut(&connection);
         let api = part.as_ref().map_or(request.api() as u8, |part| part.api);
         let is_decided = part.is_some_and(|part| std::mem::replace(&mut part.is_decided, true));
@@ -164,7 +201,7 @@ impl World {
         let fact = NetworkFact::RequestRefused { sent: origin, from: client, code, fault };
         let refused = self.emit(self.id(server), Trail { cause: delivered, origin }, fact);
         if !is_decided {
-            self.add_impact(Some(fault), |impact| impact.refused += 1);
+            self.faults.add_impact(Some(fault), |impact| impact.refused += 1);
         }
         let response = request.refused(code);
         let message = MessageFacts { purpose, correlation, ..response.facts() };
@@ -177,9 +214,9 @@ impl World {
     }
 
     /// A message leaves a process. Returns it, unless it is an answer that a fault drops or holds back.
-    pub(super) fn harm_answer(&mut self, server: ProcessIndex, outgoing: Outgoing) -> Option<Outgoing> {
+    pub(in crate::sim) fn harm_answer(&mut self, server: ProcessIndex, outgoing: Outgoing) -> Option<Outgoing> {
         let Payload::Response { reply_to: ReplyTo { connection, .. }, .. } = outgoing.payload else { return Some(outgoing) };
-        let Some(faults) = &mut self.network.answers else { return Some(outgoing) };
+        let faults = &mut self.network.answers;
         if faults.calls.get(&connection).is_some_and(|part| !part.is_ending) {
             return Some(outgoing);
         }
@@ -187,7 +224,6 @@ impl World {
         let harm = faults.struck.remove(&connection).unwrap_or_default();
         // Its client may have closed it since its request.
         if harm == CallHarm::default() || !self.network.get(connection).is_some_and(|known| known.is_open) {
-            self.forget_idle_answers();
             return Some(outgoing);
         }
         let trail = Trail { cause: outgoing.sent, origin: outgoing.origin };
@@ -199,10 +235,10 @@ impl World {
                 trail,
                 NetworkFact::MessageDelayed { sent: outgoing.sent, by_us: by.0, fault: Some(*fault) },
             );
-            self.add_impact(Some(*fault), |impact| impact.delayed += 1);
+            self.faults.add_impact(Some(*fault), |impact| impact.delayed += 1);
         }
         if wait > Duration::ZERO {
-            let faults = self.network.answers.get_or_insert_default();
+            let faults = &mut self.network.answers;
             // What ends the call comes after the wait.
             if harm.drop.is_some() {
                 faults.struck.insert(connection, CallHarm { drop: harm.drop, ..CallHarm::default() });
@@ -211,19 +247,18 @@ impl World {
             self.schedule_fault(self.now.plus(wait), FaultTask::Answer(connection));
             return None;
         }
-        self.forget_idle_answers();
         let Some(fault) = harm.drop else { return Some(outgoing) };
         let Outgoing { sent, to, .. } = outgoing;
         let fact = NetworkFact::MessageDropped { sent, to, why: DropReason::Disconnected, fault: Some(fault) };
         let dropped = self.emit(self.id(server), trail, fact);
-        self.add_impact(Some(fault), |impact| impact.dropped += 1);
+        self.faults.add_impact(Some(fault), |impact| impact.dropped += 1);
         self.disconnect(connection, dropped);
         None
     }
 
     /// A late answer leaves its server.
-    pub(super) fn send_late_answer(&mut self, connection: ConnectionNumber) {
-        let late = self.network.answers.as_mut().and_then(|faults| faults.late.remove(&connection));
+    pub(in crate::sim) fn send_late_answer(&mut self, connection: ConnectionNumber) {
+        let late = self.network.answers.late.remove(&connection);
         let Some((server, outgoing)) = late else { return };
         let slot = &mut self.slots[server];
         if slot.pauses > 0 {
@@ -234,70 +269,13 @@ impl World {
         }
         self.send_with_answer_faults(server, outgoing);
         self.take_waiting_input(server);
-        self.forget_idle_answers();
     }
 
     /// A server has ended: its late answers will never leave.
-    pub(super) fn drop_late_answers(&mut self, server: ProcessIndex) {
-        let Some(mut faults) = self.network.answers.take() else { return };
-        let is_over = |number: &ConnectionNumber| self.network.get(*number).is_none_or(|known| known.server == server);
-        faults.struck.retain(|number, _| !is_over(number));
-        faults.calls.retain(|number, _| !is_over(number));
-        let (unsent, late) = std::mem::take(&mut faults.late).into_iter().partition(|(_, (from, _))| *from == server);
-        faults.late = late;
-        self.network.answers = Some(faults).filter(|faults| !faults.is_idle());
-        let unsent: SortedMap<_, _> = unsent;
-        unsent.values().for_each(|(_, outgoing)| self.drop_unsent(server, outgoing));
-    }
-
-    /// A client has closed a connection, and will not end its call.
-    pub(super) fn forget_call(&mut self, connection: ConnectionNumber) {
-        if let Some(faults) = &mut self.network.answers {
-            faults.calls.remove(&connection);
-            self.forget_idle_answers();
-        }
-    }
-
-    /// Whether a fault of answers is in force, or an answer is late.
-    #[must_use]
-    pub fn harms_answers(&self) -> bool {
-        self.network.answers.is_some()
-    }
-
-    /// Whether an answer waits for its time to leave.
-    #[must_use]
-    pub fn has_late_answers(&self) -> bool {
-        self.network.answers.as_ref().is_some_and(|faults| !faults.late.is_empty())
-    }
-
-    /// A client outside makes a call of this API for which the model has not exactly one request. Until [`World::end_call`] its requests
-    /// are parts of that call.
-    pub fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
-        self.note(|| WorldInput::Call { connection, api: Some(api) });
-        if let Some(faults) = &mut self.network.answers {
-            faults.calls.insert(connection, CallInParts { api, is_decided: false, is_ending: false });
-        }
-    }
-
-    /// The answer to that call is ready. Returns whether a fault may harm it: then the answer to one more request stands for it.
-    pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
-        self.note(|| WorldInput::Call { connection, api: None });
-        let Some(faults) = &mut self.network.answers else { return false };
-        let is_struck = faults.struck.get_mut(&connection).is_some_and(|harm| {
-            // It has had its effect.
-            harm.refusal = None;
-            *harm != CallHarm::default()
-        });
-        if !is_struck {
-            faults.struck.remove(&connection);
-        }
-        let Some(part) = faults.calls.get_mut(&connection) else { return false };
-        part.is_ending = is_struck || !part.is_decided;
-        if part.is_ending {
-            return true;
-        }
-        faults.calls.remove(&connection);
-        self.forget_idle_answers();
-        false
+    pub(in crate::sim) fn drop_late_answers(&mut self, server: ProcessIndex) {
+        let mut faults = std::mem::take(&mut self.network.answers);
+        let unsent = faults.end_server(server, |number| self.network.get(number).is_none_or(|known| known.server == server));
+        self.network.answers = faults;
+        unsent.iter().for_each(|outgoing| self.drop_unsent(server, outgoing));
     }
 }

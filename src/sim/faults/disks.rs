@@ -4,10 +4,11 @@
 
 use std::sync::Arc;
 
-use super::disk::{DiskRule, RuleScope};
-use super::fault::is_random;
-use super::process::{ProcessIndex, RandomDiskFault};
-use super::world::World;
+use crate::sim::disk::{DiskRule, RuleScope};
+use crate::sim::faults::is_random;
+use crate::sim::process::{ProcessIndex, RandomDiskFault};
+use crate::sim::roles::Roles;
+use crate::sim::world::World;
 use crate::choice::{ChoiceKind, Odds, Subject};
 use crate::context::DiskView;
 use crate::event::{DiskFault, FaultIndex, WorldFact};
@@ -18,7 +19,7 @@ use crate::time::{Duration, Trail};
 
 /// How a disk fails.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct DiskFaultSpec<'a> {
+pub(in crate::sim) struct DiskFaultSpec<'a> {
     pub kind: DiskFault,
     /// The files whose calls fail; `None`: all of them.
     pub file: Option<&'a FileSpec>,
@@ -30,8 +31,8 @@ pub(super) struct DiskFaultSpec<'a> {
 
 impl World {
     /// Adds a rule to a disk. Does nothing when the rule is for a partition that does not exist yet.
-    pub(super) fn begin_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex, spec: DiskFaultSpec<'_>) {
-        let only = match spec.file.map(|file| self.rule_scope(file)) {
+    pub(in crate::sim) fn begin_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex, spec: DiskFaultSpec<'_>) {
+        let only = match spec.file.map(|file| rule_scope(&self.roles, file)) {
             None => None,
             Some(Some(only)) => Some(only),
             Some(None) => return,
@@ -41,21 +42,21 @@ impl World {
         let luck = self.choices.choose(ChoiceKind::DiskFault, subject, odds);
         // The bounds of random faults need to know what this disk may lose before the fault strikes a call.
         if is_random(id) {
-            let worst_loss = self.worst_loss(index, spec.kind);
+            let worst_loss = self.bounds().worst_loss(index, spec.kind);
             self.slots[index].disk_fault = Some(RandomDiskFault { fault: id, worst_loss });
         }
         let rule = DiskRule { kind: spec.kind, only, left: spec.times, id, luck, stall: spec.stall };
         Arc::make_mut(&mut self.slots[index].disk).add_rule(rule);
     }
 
-    pub(super) fn end_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex) {
+    pub(in crate::sim) fn end_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex) {
         let slot = &mut self.slots[index];
         slot.disk_fault = slot.disk_fault.filter(|disk_fault| disk_fault.fault != id);
         Arc::make_mut(&mut slot.disk).remove_rule(id);
     }
 
     /// Emits an event for each call that a rule has struck since the last time.
-    pub(super) fn report_disk_faults(&mut self, index: ProcessIndex, trail: Trail) {
+    pub(in crate::sim) fn report_disk_faults(&mut self, index: ProcessIndex, trail: Trail) {
         if !self.slots[index].disk.has_faulted() {
             return;
         }
@@ -66,24 +67,24 @@ impl World {
                 self.emit(process, trail, WorldFact::DiskCorrupted { file: struck.file, at });
             }
             self.suspect_disk(index, struck.rule, struck.fault);
-            self.add_impact(Some(struck.rule), |impact| impact.disk_calls += 1);
+            self.faults.add_impact(Some(struck.rule), |impact| impact.disk_calls += 1);
         }
     }
 
     /// Removes files from the disk of a server that is down. (A server that is up holds them open.)
-    pub(super) fn lose_files(&mut self, fault: FaultIndex, index: ProcessIndex, spec: &FileSpec, trail: Trail) {
+    pub(in crate::sim) fn lose_files(&mut self, fault: FaultIndex, index: ProcessIndex, spec: &FileSpec, trail: Trail) {
         if self.slots[index].is_up {
             return;
         }
         for folder in self.slots[index].disk.folders() {
             for name in self.slots[index].disk.files(folder) {
                 let file = FilePath { folder, name };
-                if !self.matches(spec, file) {
+                if !matches(&self.roles, spec, file) {
                     continue;
                 }
                 let Some(bytes) = Arc::make_mut(&mut self.slots[index].disk).lose_file(file) else { continue };
                 self.emit(self.id(index), trail, WorldFact::DiskLost { file, bytes });
-                self.add_impact(Some(fault), |impact| {
+                self.faults.add_impact(Some(fault), |impact| {
                     impact.files_lost += 1;
                     impact.bytes_lost += bytes;
                 });
@@ -91,27 +92,28 @@ impl World {
         }
     }
 
-    fn matches(&self, spec: &FileSpec, file: FilePath) -> bool {
+}
+
+    fn matches(roles: &Roles, spec: &FileSpec, file: FilePath) -> bool {
         match spec {
             FileSpec::Named(name) => file.name == *name,
             FileSpec::Directory(directory) => file.folder.directory() == *directory,
-            FileSpec::Partition(topic, partition) => is_in(file.folder, self.roles.partition_named(topic, *partition)),
+            FileSpec::Partition(topic, partition) => is_in(file.folder, roles.partition_named(topic, *partition)),
             FileSpec::InPartition(topic, partition, kind) => {
-                is_in(file.folder, self.roles.partition_named(topic, *partition)) && is_of(*kind, file.name)
+                is_in(file.folder, roles.partition_named(topic, *partition)) && is_of(*kind, file.name)
             }
         }
     }
 
-    fn rule_scope(&self, spec: &FileSpec) -> Option<RuleScope> {
+    fn rule_scope(roles: &Roles, spec: &FileSpec) -> Option<RuleScope> {
         match spec {
             FileSpec::Named(name) => Some(RuleScope::Name(*name)),
             FileSpec::Directory(directory) => Some(RuleScope::Directory(*directory)),
             FileSpec::Partition(topic, partition) | FileSpec::InPartition(topic, partition, _) => {
-                self.roles.partition_named(topic, *partition).map(RuleScope::Segments)
+                roles.partition_named(topic, *partition).map(RuleScope::Segments)
             }
         }
     }
-}
 
 fn is_in(folder: Folder, partition: Option<TopicPartition>) -> bool {
     match folder {

@@ -1,0 +1,141 @@
+//! The targets of faults, resolved to processes.
+//!
+//! Invariant: a role is resolved from the newest committed metadata and the newest election of the quorum.
+
+use super::links::{LinkEffect, LinkFault};
+use crate::event::FaultIndex;
+use crate::ids::ProcessId;
+use crate::scenario::{FaultAction, Role, Target};
+use crate::sim::process::ProcessIndex;
+use crate::sim::roles::Roles;
+use crate::sim::setup::Setup;
+use crate::time::Duration;
+
+/// What is needed to resolve a target at one instant.
+pub(crate) struct Targets<'w> {
+    pub(super) setup: &'w Setup,
+    pub(super) roles: &'w Roles,
+}
+
+impl Targets<'_> {
+    /// Whether the targets of a fault match no process at present.
+    pub(crate) fn has_no_target(&self, action: &FaultAction) -> bool {
+        let is_for_links = self.link_fault(FaultIndex(0), action).is_some();
+        !is_for_links
+            && !matches!(action, FaultAction::Order(_) | FaultAction::Answer(_))
+            && self.resolve_all(action.victims()).is_empty()
+    }
+
+    /// The processes that each target of a fault matches at present, in the order of the file; for a link fault those of `from`,
+    /// then those of `to`.
+    pub(crate) fn matched_by(&self, action: &FaultAction) -> Vec<Vec<ProcessId>> {
+        let (targets, others) = action.sides().unwrap_or((action.victims(), &[]));
+        let ids = |target| self.resolve_all(std::slice::from_ref(target)).into_iter().map(|index| self.setup.id(index)).collect();
+        targets.iter().chain(others).map(ids).collect()
+    }
+
+    /// A process that is on both sides of a link fault at present, because of a role.
+    pub(crate) fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
+        let (from, to) = action.sides()?;
+        let to = self.resolve_all(to);
+        self.resolve_all(from).into_iter().find(|index| to.contains(index)).map(|index| self.setup.id(index))
+    }
+
+    /// What a fault does to links; `None` when it does nothing to them, or when one side matches no process.
+    pub(super) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
+        let (from, to, is_both_ways, effect, only) = match action {
+            FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Cut, None),
+            FaultAction::Loss { from, to, ppm, only } => (from, to, false, LinkEffect::Loss(*ppm), *only),
+            FaultAction::Flap { from, to, one_way, .. } => (from, to, !one_way, LinkEffect::Cut, None),
+            FaultAction::Delay { from, to, by, only } => (from, to, false, LinkEffect::Delay(*by, Duration::ZERO), *only),
+            FaultAction::Jitter { from, to, least, most, only } => {
+                (from, to, false, LinkEffect::Delay(*least, Duration(most.0.saturating_sub(least.0))), *only)
+            }
+            FaultAction::Duplicate { from, to, ppm, only } => (from, to, false, LinkEffect::Duplicate(*ppm), *only),
+            _ => return None,
+        };
+        let (from, to) = (self.resolve_all(from), self.resolve_all(to));
+        if from.is_empty() || to.is_empty() {
+            return None;
+        }
+        Some(LinkFault { fault, from: from.into_iter().collect(), to: to.into_iter().collect(), is_both_ways, only, effect })
+    }
+
+    /// The processes that the targets match, each once.
+    pub(super) fn resolve_all(&self, targets: &[Target]) -> Vec<ProcessIndex> {
+        let mut indexes: Vec<ProcessIndex> = Vec::new();
+        for index in targets.iter().flat_map(|target| self.resolve(target)) {
+            // A list and not a set, because the processes are struck in the order of the file.
+            if !indexes.contains(&index) {
+                indexes.push(index);
+            }
+        }
+        indexes
+    }
+
+    fn resolve(&self, target: &Target) -> Vec<ProcessIndex> {
+        let broker = |id| self.setup.index_of(ProcessId::Broker(id));
+        let server = |id: ProcessId| self.setup.index_of(id);
+        match target {
+            Target::Process(id) => vec![self.setup.index_of(*id)],
+            Target::Role(Role::Leader(topic, partition)) => self.roles.leader(topic, *partition).into_iter().map(broker).collect(),
+            Target::Role(Role::Follower(topic, partition)) => {
+                self.roles.follower(topic, *partition).into_iter().map(broker).collect()
+            }
+            Target::Role(Role::Followers(topic, partition)) => {
+                self.roles.followers(topic, *partition).into_iter().map(broker).collect()
+            }
+            Target::Role(Role::Controller) => self.roles.controller().into_iter().map(server).collect(),
+            Target::Role(Role::Controllers) => self.setup.controllers.iter().copied().map(server).collect(),
+            Target::Role(Role::VotersButLeader) => {
+                let leader = self.roles.controller();
+                let voters = self.roles.voters().iter().map(|key| key.voter).filter(|voter| Some(*voter) != leader);
+                voters.map(server).collect()
+            }
+            Target::Role(Role::Rack(rack)) => self.setup.servers_in(rack),
+            Target::Role(Role::Coordinator(group)) => self.roles.coordinator(group).into_iter().map(broker).collect(),
+            Target::Role(Role::Owner(group, topic, partition)) => {
+                self.roles.owner(group, topic, *partition).into_iter().map(server).collect()
+            }
+            Target::Role(Role::Clients(clients)) => clients.iter().copied().map(server).collect(),
+        }
+    }
+}
+
+impl FaultAction {
+    /// The two sides of a link fault.
+    fn sides(&self) -> Option<(&[Target], &[Target])> {
+        match self {
+            Self::Cut { from, to, .. }
+            | Self::Loss { from, to, .. }
+            | Self::Delay { from, to, .. }
+            | Self::Flap { from, to, .. }
+            | Self::Jitter { from, to, .. }
+            | Self::Duplicate { from, to, .. } => Some((from, to)),
+            _ => None,
+        }
+    }
+
+    /// The targets whose processes it acts on; those of link faults are not among them.
+    pub(super) fn victims(&self) -> &[Target] {
+        match self {
+            Self::Crash { targets, .. }
+            | Self::ShutDown { targets }
+            | Self::RollingRestart { targets, .. }
+            | Self::Restart { targets }
+            | Self::Pause { targets }
+            | Self::Disk { targets, .. } => targets,
+            Self::LoseFile { target, .. } | Self::ClockJump { target, .. } | Self::ClockDrift { target, .. } => {
+                std::slice::from_ref(target)
+            }
+            Self::Cut { .. }
+            | Self::Flap { .. }
+            | Self::Loss { .. }
+            | Self::Delay { .. }
+            | Self::Jitter { .. }
+            | Self::Duplicate { .. }
+            | Self::Order(_)
+            | Self::Answer(_) => &[],
+        }
+    }
+}
