@@ -8,10 +8,10 @@
 use super::KafkaFault;
 use super::clients::sends::{Disorder, Foreign, Stored};
 use super::durability::acked::AckedRecord;
-use super::known::comparison::IsrComparison;
-use super::known::quiet::Unsettled;
-use super::ledger::CommitAdvance;
-use super::log_copy::{ComparedRecord, Written};
+use crate::check::shared::comparison::IsrComparison;
+use crate::check::shared::quiet::Unsettled;
+use crate::check::shared::ledger::CommitAdvance;
+use crate::check::shared::log_copy::{ComparedRecord, Written};
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 

@@ -1,7 +1,7 @@
 //! The checks: one claim each, in a file of its own. They read events only.
 //!
 //! Checks never read the state of a broker. They run with a live run (`explore` keeps no trace) and on a saved trace with the same
-//! code. They share one [`state`] of the run, with the [`ledger`]: the committed log, and each replica's difference from it.
+//! code. They share one state of the run ([`shared`]), with the ledger: the committed log, and each replica's difference from it.
 //!
 //! Invariant: an event costs work for its own records only; most events concern no check and cost a match.
 //!
@@ -10,10 +10,10 @@
 //! | `durability` · `replicas` | records survive · the copies of a partition agree |
 //! | `clients` · `transactions` · `group` | each record is stored and read once, in order · a transaction is whole · each partition has one owner |
 //! | `storage` · `quorum` | retention and compaction delete what they may · the metadata quorum keeps its rules |
-//! | `ledger` · `log_copy` · `known` | (no check) what they share |
+//! | `shared` | (no check) what they share |
 //!
 //! Where to start: a claim's file says what it promises, at which event it is violated, and when it is not exercised or not
-//! promised. `state` takes the events up, and tells the checks of each [`change`]. [`loss`] explains a lost record in twelve lines.
+//! promised. `shared/state` takes the events up, and tells the checks of each [`change`]. [`loss`] explains a lost record in twelve lines.
 //!
 //! Called by: `trial`, and `tribunal check` for a saved trace.
 //!
@@ -30,16 +30,13 @@ mod durability;
 mod finding;
 mod group;
 mod kafka_fault;
-mod known;
-mod ledger;
 mod list;
-mod log_copy;
 pub mod loss;
 mod own;
 mod promises;
 mod quorum;
 mod replicas;
-mod state;
+mod shared;
 mod storage;
 mod transactions;
 
@@ -51,7 +48,7 @@ pub use counts::Counts;
 
 pub use group::idle_time::{IdleTime, Rebalancing};
 pub use kafka_fault::KafkaFault;
-pub use known::run_state::{CommittedRecord, RunState};
+pub use shared::run_state::{CommittedRecord, RunState};
 pub use list::CLAIMS;
 pub use own::{OwnCheck, Watched};
 pub use promises::{Begin, Processing, Promises};

@@ -6,7 +6,7 @@
 
 use super::checks::Checks;
 use super::{CheckResult, Status};
-use crate::check::known::run_state::RunState;
+use crate::check::shared::run_state::RunState;
 use tribunal_model::event::{ConnectionNumber, Event};
 use tribunal_model::ids::Step;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use super::text::NOTICED;
 use super::{Span, TopicAccount, keep_longest};
 use crate::trace::Names;

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::ledger::{Ledger, PartitionLedger};
-use super::super::log_copy::{DiskState, LogCopy};
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::log_copy::{DiskState, LogCopy};
 use super::Missing;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, ControllerFact, CrashKind, Event, Fact, LogFact, TruncationReason, WorldFact};

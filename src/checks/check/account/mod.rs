@@ -25,7 +25,7 @@ mod writes;
 
 use std::collections::BTreeMap;
 
-use super::ledger::Ledger;
+use crate::check::shared::ledger::Ledger;
 use super::promises::Begin;
 use crate::trace::Names;
 use calls::Callers;

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::history::{Attempt, SendHistory};
 use super::leaders::Leaders;
 use super::{NOTICED, Span, keep_longest};
-use crate::check::ledger::Ledger;
+use crate::check::shared::ledger::Ledger;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, ConnectionNumber, Event};
 use tribunal_model::ids::{ProcessId, SendId, TopicPartition};

@@ -13,9 +13,9 @@
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::{Disorder, stands};
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::log_copy::LogCopy;
+use crate::check::shared::log_copy::LogCopy;
 use crate::check::{CheckResult, Claim, KafkaFault};
 
 #[derive(Clone, Debug, Default)]

@@ -6,9 +6,9 @@
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use crate::check::known::digests::{Digests, Tally};
-use crate::check::ledger::{CommitAdvance, PartitionLedger};
-use crate::check::log_copy::{ComparedRecord, LogCopy};
+use crate::check::shared::digests::{Digests, Tally};
+use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
+use crate::check::shared::log_copy::{ComparedRecord, LogCopy};
 use tribunal_model::event::PollFacts;
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
 

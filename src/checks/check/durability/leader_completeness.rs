@@ -13,7 +13,7 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
-use crate::check::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::{CheckResult, Claim};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};

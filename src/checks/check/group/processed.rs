@@ -23,7 +23,7 @@ use super::super::list::{Check, RunEnd, Shared};
 use super::super::promises::Processing;
 use super::super::{CheckResult, Claim, KafkaFault, Place};
 use crate::check::change::ObservedChange;
-use crate::check::known::ranges::Ranges;
+use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, NetworkFact, PollFacts, PositionReason};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 

@@ -7,8 +7,8 @@ use tribunal_model::sorted::SortedMap;
 
 use bytes::Bytes;
 
-use super::super::ledger::PartitionLedger;
-use super::super::log_copy::LogCopy;
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::LogCopy;
 use super::super::{CheckResult, Place};
 use super::removal::{CopyRemoval, DiskHistory, Removal};
 use crate::trace::Names;

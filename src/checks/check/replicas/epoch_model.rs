@@ -2,7 +2,7 @@
 //!
 //! Invariant: epochs and start offsets both rise.
 //!
-//! Called by: [`crate::check::log_copy`], which truncates it with the log; read by `epoch-cache`.
+//! Called by: [`crate::check::shared::log_copy`], which truncates it with the log; read by `epoch-cache`.
 
 use tribunal_model::ids::{LeaderEpoch, Offset};
 

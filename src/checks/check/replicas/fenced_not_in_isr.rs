@@ -14,7 +14,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::promises::Promises;
 use crate::check::{CheckResult, Claim};

@@ -9,7 +9,7 @@
 //! Not exercised: no high watermark was advanced.
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::{CheckResult, Claim};
 use tribunal_model::event::{Fact, ReplicaFact};

@@ -7,7 +7,7 @@
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
 
-use super::super::log_copy::ComparedRecord;
+use crate::check::shared::log_copy::ComparedRecord;
 use tribunal_model::ids::Offset;
 
 /// The records of the same key before and after a record.

@@ -21,9 +21,9 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use super::super::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::log_copy::{ComparedRecord, LogCopy, Written};
+use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
 use super::super::{CheckResult, Claim, Place};
 use super::stale::Stale;
 use tribunal_model::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, WorldFact};

@@ -16,8 +16,8 @@ mod shelf;
 mod stale;
 pub(super) mod tombstone_horizon;
 
-use super::ledger::{CommitAdvance, PartitionLedger};
-use super::log_copy::ComparedRecord;
+use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
+use crate::check::shared::log_copy::ComparedRecord;
 use super::promises::Promises;
 use chains::Chains;
 use clocks::Clocks;

@@ -10,8 +10,8 @@ use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
 
 use super::chains::Chains;
-use crate::check::ledger::PartitionLedger;
-use crate::check::log_copy::{LogCopy, key_of};
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::{LogCopy, key_of};
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::Offset;
 

@@ -14,7 +14,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use super::super::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, Place};
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};

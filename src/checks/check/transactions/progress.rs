@@ -10,7 +10,7 @@
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use super::super::ledger::Ledger;
+use crate::check::shared::ledger::Ledger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, KafkaFault};
 use super::CoordinatedIds;

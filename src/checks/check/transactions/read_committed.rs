@@ -5,7 +5,7 @@
 //! Not exercised: no such consumer read a record of a transaction.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use super::super::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim};
 use super::applications::{ApplicationTransactions, KnownOutcome};

@@ -6,8 +6,8 @@
 
 use crate::check::checks::Checks;
 use crate::check::counts::Counts;
-use crate::check::ledger::PartitionLedger;
-use crate::check::log_copy::LogCopy;
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicPartition};

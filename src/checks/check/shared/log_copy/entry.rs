@@ -12,19 +12,19 @@ use tribunal_model::record::digest;
 
 /// One record of a log, as far as checks compare logs.
 #[derive(Clone, Copy, Debug)]
-pub(in super::super) struct ComparedRecord {
+pub(in crate::check) struct ComparedRecord {
     /// The epoch of the leader that wrote it.
-    pub(in super::super) epoch: LeaderEpoch,
+    pub(in crate::check) epoch: LeaderEpoch,
     /// Digest of its key and value.
-    pub(in super::super) digest: Digest,
+    pub(in crate::check) digest: Digest,
     /// Digest of the log up to it (included).
-    pub(in super::super) chain: u64,
+    pub(in crate::check) chain: u64,
     /// Digest of its key; `None` if it has none.
-    pub(in super::super) key: Option<NonZeroU64>,
+    pub(in crate::check) key: Option<NonZeroU64>,
     /// Whether it has no value.
-    pub(in super::super) is_tombstone: bool,
+    pub(in crate::check) is_tombstone: bool,
     /// Whether a batch begins with it.
-    pub(in super::super) begins_batch: bool,
+    pub(in crate::check) begins_batch: bool,
 }
 
 /// The same record after the same log. (What else is known of it the digest covers, or says nothing of the record.)
@@ -37,7 +37,7 @@ impl PartialEq for ComparedRecord {
 impl Eq for ComparedRecord {}
 
 /// What stands for a record's key where keys are compared.
-pub(in super::super) fn key_of(record: &RecordFacts) -> Option<NonZeroU64> {
+pub(in crate::check) fn key_of(record: &RecordFacts) -> Option<NonZeroU64> {
     record.key.as_deref().map(|key| NonZeroU64::new(digest(Some(key), None).0).unwrap_or(NonZeroU64::MIN))
 }
 
@@ -68,11 +68,11 @@ impl ComparedRecord {
 }
 
 /// The entry at `offset` of the committed log.
-pub(in super::super) fn entry_at(trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+pub(in crate::check) fn entry_at(trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
     usize::try_from(offset.0).ok().and_then(|index| trunk.get(index)).copied()
 }
 
 /// Where the committed log ends.
-pub(in super::super) fn end_of(trunk: &[ComparedRecord]) -> Offset {
+pub(in crate::check) fn end_of(trunk: &[ComparedRecord]) -> Offset {
     Offset(trunk.len() as u64)
 }

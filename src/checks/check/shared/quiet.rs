@@ -10,7 +10,7 @@ use super::unsettled::{first_unsettled, first_unsettled_group};
 use crate::check::group::ObservedGroups;
 use crate::check::group::rest::Rest;
 use crate::check::promises::Promises;
-use crate::check::state::SharedState;
+use crate::check::shared::state::SharedState;
 use crate::check::{KafkaFault, Place};
 use tribunal_model::event::{GroupFact, GroupId};
 use tribunal_model::time::{Duration, Instant};

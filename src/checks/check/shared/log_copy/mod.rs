@@ -15,18 +15,18 @@ mod remnants;
 
 use std::collections::VecDeque;
 
-pub(super) use entry::{ComparedRecord, end_of, entry_at, key_of};
+pub(in crate::check) use entry::{ComparedRecord, end_of, entry_at, key_of};
 
 use remnants::Remnants;
 
-use crate::check::known::ranges::Ranges;
+use crate::check::shared::ranges::Ranges;
 use crate::check::replicas::epoch_model::EpochModel;
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
 
 /// Why an append does not continue the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Misfit {
+pub(in crate::check) enum Misfit {
     /// It skipped the offsets from this one on.
     Hole(Offset),
     /// It wrote an offset that the log already had.
@@ -35,68 +35,68 @@ pub(super) enum Misfit {
 
 /// The result of an append.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Written {
+pub(in crate::check) struct Written {
     /// Set if it does not continue the log.
-    pub(super) misfit: Option<Misfit>,
+    pub(in crate::check) misfit: Option<Misfit>,
     /// The offsets before it and in it that a cleaner had removed.
-    pub(super) filled: Vec<Offset>,
+    pub(in crate::check) filled: Vec<Offset>,
 }
 
 /// The ISR of a replica that acts as leader, as it reports it.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct LeaderQuorum {
+pub(in crate::check) struct LeaderQuorum {
     /// The committed ISR, as it knows it.
-    pub(super) isr: BrokerSet,
+    pub(in crate::check) isr: BrokerSet,
     /// The maximal ISR: also the members that it proposed. Its high watermark waits for them.
-    pub(super) maximal: BrokerSet,
+    pub(in crate::check) maximal: BrokerSet,
     /// The partition epoch that it knows; `None` until it reports one.
-    pub(super) partition_epoch: Option<PartitionEpoch>,
+    pub(in crate::check) partition_epoch: Option<PartitionEpoch>,
     /// Members whose disks have lost data since they joined.
-    pub(super) excused: BrokerSet,
+    pub(in crate::check) excused: BrokerSet,
     /// Its last proposal, and when it was made.
-    pub(super) proposed: Option<(BrokerSet, Step)>,
+    pub(in crate::check) proposed: Option<(BrokerSet, Step)>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct LogCopy {
-    pub(super) process: ProcessId,
+pub(in crate::check) struct LogCopy {
+    pub(in crate::check) process: ProcessId,
     /// The log start offset.
-    pub(super) start: Offset,
+    pub(in crate::check) start: Offset,
     /// The offset below which records are not compared: its own log start offset has passed them, or that of the leader it copied.
-    pub(super) outgrown: Offset,
+    pub(in crate::check) outgrown: Offset,
 
     /// The high watermark that it knows.
-    pub(super) high_watermark: Offset,
+    pub(in crate::check) high_watermark: Offset,
     /// All below is synced.
-    pub(super) flushed: Offset,
+    pub(in crate::check) flushed: Offset,
     /// The epoch in which it acts as leader, if it does.
-    pub(super) leads: Option<LeaderEpoch>,
+    pub(in crate::check) leads: Option<LeaderEpoch>,
     /// The last epoch in which it was the leader, with its high watermark then.
-    pub(super) led: Option<(LeaderEpoch, Offset)>,
+    pub(in crate::check) led: Option<(LeaderEpoch, Offset)>,
     /// Its disk lost data and the committed ISR may still have it: it does not count.
-    pub(super) is_suspect: bool,
+    pub(in crate::check) is_suspect: bool,
     /// It has registered again since its disk lost data.
-    pub(super) has_registered: bool,
+    pub(in crate::check) has_registered: bool,
     /// The committed leader epoch when its disk last lost data, or its log was deleted.
-    pub(super) lost_in: Option<LeaderEpoch>,
+    pub(in crate::check) lost_in: Option<LeaderEpoch>,
     /// Its files cannot be read or trusted, until the next recovery.
-    pub(super) is_offline: bool,
+    pub(in crate::check) is_offline: bool,
     /// Its process has restarted and has not reported a recovery of this log.
-    pub(super) is_unread: bool,
+    pub(in crate::check) is_unread: bool,
     /// It is leader or follower since its process started.
-    pub(super) has_role: bool,
+    pub(in crate::check) has_role: bool,
     /// A write failed half-way, so that more may be on its disk than was reported.
-    pub(super) may_hold_more: bool,
+    pub(in crate::check) may_hold_more: bool,
     /// The ISR that it uses while it acts as leader.
-    pub(super) quorum: LeaderQuorum,
+    pub(in crate::check) quorum: LeaderQuorum,
     /// Its leader epoch cache, as far as it was reported.
-    pub(super) cache: EpochModel,
+    pub(in crate::check) cache: EpochModel,
     /// What its disk did since the last recovery.
-    pub(super) disk: DiskState,
+    pub(in crate::check) disk: DiskState,
     /// Offsets that count as held only because a cleaner removed their records.
-    pub(super) gaps: Ranges,
+    pub(in crate::check) gaps: Ranges,
     /// Its cleaner works up to here (excluded) and may have removed more than was reported.
-    pub(super) cleaning_to: Option<Offset>,
+    pub(in crate::check) cleaning_to: Option<Offset>,
     /// The end (excluded) of the prefix that this log has in common with the committed log.
     agreed: Offset,
     /// The records from `agreed` to the log end offset: not committed yet, or diverging.
@@ -107,7 +107,7 @@ pub(super) struct LogCopy {
 
 /// What a disk did to a log since the last recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum DiskState {
+pub(in crate::check) enum DiskState {
     #[default]
     Whole,
     /// It lost unsynced bytes.
@@ -117,7 +117,7 @@ pub(super) enum DiskState {
 }
 
 impl LogCopy {
-    pub(super) fn new(process: ProcessId) -> Self {
+    pub(in crate::check) fn new(process: ProcessId) -> Self {
         Self {
             process,
             outgrown: Offset::ZERO,
@@ -145,17 +145,17 @@ impl LogCopy {
     }
 
     /// The log end offset.
-    pub(super) fn end(&self) -> Offset {
+    pub(in crate::check) fn end(&self) -> Offset {
         self.agreed.plus(self.tail.len() as u64)
     }
 
     /// The end (excluded) of the part that equals the committed log.
-    pub(super) fn agreed(&self) -> Offset {
+    pub(in crate::check) fn agreed(&self) -> Offset {
         self.agreed
     }
 
     /// The entry at `offset`, unless it is outside the log.
-    pub(super) fn entry(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         if offset < self.start.max(self.outgrown) {
             return None;
         }
@@ -166,33 +166,33 @@ impl LogCopy {
     }
 
     /// The entry at `offset` that its last truncation or its deletion removed.
-    pub(super) fn entry_cut_off(&self, offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry_cut_off(&self, offset: Offset) -> Option<ComparedRecord> {
         self.remnants.entry(self.end(), offset)
     }
 
     /// The first offset of which anything is known: the log start, also of a deleted log.
-    pub(super) fn known_from(&self) -> Offset {
+    pub(in crate::check) fn known_from(&self) -> Offset {
         self.remnants.deleted_from().unwrap_or(self.start.max(self.outgrown))
     }
 
-    pub(super) fn delete(&mut self, trunk: &[ComparedRecord]) {
+    pub(in crate::check) fn delete(&mut self, trunk: &[ComparedRecord]) {
         let held = (self.start.0..self.end().0).map_while(|offset| self.entry(trunk, Offset(offset))).collect();
         let gaps = std::mem::take(&mut self.gaps);
         *self = Self { remnants: Remnants::of_deleted(self.start, held), gaps, lost_in: self.lost_in, ..Self::new(self.process) };
     }
 
     /// Its disk loses data: the log until now is remembered.
-    pub(super) fn remember(&mut self) {
+    pub(in crate::check) fn remember(&mut self) {
         self.remnants.remember(self.agreed, self.tail.clone());
     }
 
     /// The entry at `offset` when its disk last lost data.
-    pub(super) fn entry_before_loss(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry_before_loss(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         self.remnants.entry_before_loss(trunk, offset)
     }
 
     /// Appends a batch at its offsets. The result says whether it continues the log.
-    pub(super) fn append(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, batch: &BatchFacts) -> Written {
+    pub(in crate::check) fn append(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, batch: &BatchFacts) -> Written {
         let mut written = Written::default();
         if self.remnants.replace_deleted() {
             self.gaps = Ranges::default();
@@ -244,7 +244,7 @@ impl LogCopy {
     }
 
     /// Records below `start` do not count: if the log differed from the committed one only there, it is equal now.
-    pub(super) fn let_go_below(&mut self, trunk: &[ComparedRecord], start: Offset) {
+    pub(in crate::check) fn let_go_below(&mut self, trunk: &[ComparedRecord], start: Offset) {
         let start = start.min(self.end()); // it may be far behind
         let is_committed = start.previous().is_some_and(|last| entry_at(trunk, last).is_some());
         if self.agreed >= start || !is_committed {
@@ -262,7 +262,7 @@ impl LogCopy {
     }
 
     /// Truncates the log to `to` (excluded).
-    pub(super) fn cut(&mut self, trunk: &[ComparedRecord], to: Offset) {
+    pub(in crate::check) fn cut(&mut self, trunk: &[ComparedRecord], to: Offset) {
         let removed = (to.0..self.end().0).map_while(|offset| self.entry(trunk, Offset(offset))).collect();
         self.remnants.cut(removed, &self.gaps, to);
         if to < self.agreed {
@@ -280,7 +280,7 @@ impl LogCopy {
     }
 
     /// Starts again, empty, at `start`.
-    pub(super) fn restart(&mut self, start: Offset) {
+    pub(in crate::check) fn restart(&mut self, start: Offset) {
         (self.start, self.outgrown) = (start, Offset::ZERO);
         self.cache = EpochModel::unknown();
         self.agreed = start;
@@ -294,7 +294,7 @@ impl LogCopy {
 
     /// Moves the log start to `start`. A log that ends before it starts again there, and so does an empty log at a lower offset: it
     /// gets the whole batch in whose middle it started.
-    pub(super) fn advance_start(&mut self, trunk: &[ComparedRecord], start: Offset) {
+    pub(in crate::check) fn advance_start(&mut self, trunk: &[ComparedRecord], start: Offset) {
         if start > self.end() || (start < self.start && self.start == self.end()) {
             self.restart(start);
         } else {
@@ -304,7 +304,7 @@ impl LogCopy {
     }
 
     /// Compares its tail with the committed log, which has grown.
-    pub(super) fn settle(&mut self, trunk: &[ComparedRecord]) {
+    pub(in crate::check) fn settle(&mut self, trunk: &[ComparedRecord]) {
         while let Some(next) = self.tail.front() {
             if entry_at(trunk, self.agreed) != Some(*next) {
                 return;
@@ -315,7 +315,7 @@ impl LogCopy {
     }
 
     /// Copies the committed log from `cut` on into its own tail, before the committed log is truncated there.
-    pub(super) fn unsettle(&mut self, trunk: &[ComparedRecord], cut: Offset) {
+    pub(in crate::check) fn unsettle(&mut self, trunk: &[ComparedRecord], cut: Offset) {
         while self.agreed > cut {
             let Some(last) = self.agreed.previous() else { return };
             let Some(entry) = entry_at(trunk, last) else { return };
@@ -325,7 +325,7 @@ impl LogCopy {
     }
 
     /// The entries of its own tail from `from` on.
-    pub(super) fn own_entries(&self, from: Offset, to: Offset) -> impl Iterator<Item = ComparedRecord> {
+    pub(in crate::check) fn own_entries(&self, from: Offset, to: Offset) -> impl Iterator<Item = ComparedRecord> {
         let skip = usize::try_from(from.since(self.agreed)).unwrap_or(usize::MAX);
         let take = usize::try_from(to.since(from)).unwrap_or(usize::MAX);
         self.tail.iter().skip(skip).take(take).copied()

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 
 use super::entry::{ComparedRecord, entry_at};
-use crate::check::known::ranges::Ranges;
+use crate::check::shared::ranges::Ranges;
 use tribunal_model::ids::Offset;
 
 /// Records that a replica has truncated, deleted or lost, and that log recovery may find on its disk again.

@@ -2,8 +2,8 @@
 //!
 //! Called by: the ledger, and the checks that compare replicas.
 
-use crate::check::ledger::PartitionLedger;
-use crate::check::log_copy::LogCopy;
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::LogCopy;
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, ProcessId};
 
 impl PartitionLedger {

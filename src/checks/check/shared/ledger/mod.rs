@@ -19,23 +19,23 @@ use tribunal_model::sorted::SortedMap;
 
 use pace::CommitPace;
 
-use super::Place;
-use super::log_copy::{ComparedRecord, DiskState, LeaderQuorum, LogCopy, end_of, entry_at};
-use super::transactions::log::{CopyTransactions, EndedTransaction};
-use crate::check::known::ranges::Ranges;
+use crate::check::Place;
+use crate::check::shared::log_copy::{ComparedRecord, DiskState, LeaderQuorum, LogCopy, end_of, entry_at};
+use crate::check::transactions::log::{CopyTransactions, EndedTransaction};
+use crate::check::shared::ranges::Ranges;
 use crate::check::replicas::epoch_model::EpochModel;
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ledger {
+pub(in crate::check) struct Ledger {
     indexes: SortedMap<TopicPartition, usize>,
     partitions: Vec<PartitionLedger>,
 }
 
 impl Ledger {
     /// The ledger of a partition, created if it is new.
-    pub(super) fn partition_mut(&mut self, partition: TopicPartition) -> &mut PartitionLedger {
+    pub(in crate::check) fn partition_mut(&mut self, partition: TopicPartition) -> &mut PartitionLedger {
         let index = *self.indexes.entry(partition).or_insert_with(|| {
             self.partitions.push(PartitionLedger::new(partition));
             self.partitions.len() - 1
@@ -43,27 +43,27 @@ impl Ledger {
         self.partitions.get_mut(index).expect("every index in the table is one of the list")
     }
 
-    pub(super) fn partition(&self, partition: TopicPartition) -> Option<&PartitionLedger> {
+    pub(in crate::check) fn partition(&self, partition: TopicPartition) -> Option<&PartitionLedger> {
         self.indexes.get(&partition).and_then(|index| self.partitions.get(*index))
     }
 
     /// A partition of which a change is told: the state knows it by then.
-    pub(super) fn of(&self, partition: TopicPartition) -> &PartitionLedger {
+    pub(in crate::check) fn of(&self, partition: TopicPartition) -> &PartitionLedger {
         self.partition(partition).expect("the state has each partition that it tells of")
     }
 
     /// Whether a consumer that reads on from there can expect the record.
-    pub(super) fn is_readable(&self, partition: TopicPartition, offset: Offset) -> bool {
+    pub(in crate::check) fn is_readable(&self, partition: TopicPartition, offset: Offset) -> bool {
         self.partition(partition).is_some_and(|ledger| ledger.is_readable(offset))
     }
 
     /// Every partition except the metadata log.
-    pub(super) fn data_partitions(&self) -> impl Iterator<Item = &PartitionLedger> {
+    pub(in crate::check) fn data_partitions(&self) -> impl Iterator<Item = &PartitionLedger> {
         self.partitions.iter().filter(|ledger| ledger.is_data())
     }
 
     /// A topic was deleted. Returns its partitions.
-    pub(super) fn delete_topic(&mut self, topic: TopicId) -> Vec<TopicPartition> {
+    pub(in crate::check) fn delete_topic(&mut self, topic: TopicId) -> Vec<TopicPartition> {
         let of_topic = self.partitions.iter_mut().filter(|ledger| ledger.partition.topic == topic);
         of_topic
             .map(|ledger| {
@@ -74,7 +74,7 @@ impl Ledger {
     }
 
     /// A process ended, and with it every role.
-    pub(super) fn forget_roles(&mut self, process: ProcessId) {
+    pub(in crate::check) fn forget_roles(&mut self, process: ProcessId) {
         for ledger in &mut self.partitions {
             ledger.forget_role(process);
             if let Some(copy) = ledger.existing_copy_mut(process) {
@@ -84,7 +84,7 @@ impl Ledger {
     }
 
     /// The folders of a server's logs may not be on its disk, and those of deleted logs may still be.
-    pub(super) fn doubt_folders(&mut self, process: ProcessId) {
+    pub(in crate::check) fn doubt_folders(&mut self, process: ProcessId) {
         for ledger in self.partitions.iter_mut().filter(|ledger| ledger.copy(process).is_some()) {
             let copy = ledger.copy_mut(process);
             copy.may_hold_more = true;
@@ -93,7 +93,7 @@ impl Ledger {
     }
 
     /// A server's disk is empty now.
-    pub(super) fn empty_disk(&mut self, process: ProcessId) {
+    pub(in crate::check) fn empty_disk(&mut self, process: ProcessId) {
         for ledger in &mut self.partitions {
             if ledger.copy(process).is_none() {
                 continue;
@@ -108,7 +108,7 @@ impl Ledger {
     }
 
     /// A broker has registered again, so that no proposal can name its old incarnation any more.
-    pub(super) fn note_registration(&mut self, broker: BrokerId) {
+    pub(in crate::check) fn note_registration(&mut self, broker: BrokerId) {
         for ledger in &mut self.partitions {
             let is_named = ledger.candidates().contains(broker);
             if let Some(copy) = ledger.existing_copy_mut(ProcessId::Broker(broker)) {
@@ -121,38 +121,38 @@ impl Ledger {
 
 /// The result of an advance of the committed log.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CommitAdvance {
+pub(in crate::check) struct CommitAdvance {
     /// The first offset that is newly committed (included).
-    pub(super) from: Offset,
+    pub(in crate::check) from: Offset,
     /// The end (excluded).
-    pub(super) to: Offset,
+    pub(in crate::check) to: Offset,
     /// The first offset at which the leader's log differs from what was committed before.
-    pub(super) differs_at: Option<Offset>,
+    pub(in crate::check) differs_at: Option<Offset>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct PartitionLedger {
-    pub(super) partition: TopicPartition,
+pub(in crate::check) struct PartitionLedger {
+    pub(in crate::check) partition: TopicPartition,
     /// The committed metadata.
-    pub(super) facts: Option<Arc<PartitionFacts>>,
+    pub(in crate::check) facts: Option<Arc<PartitionFacts>>,
     /// The broker that acts as leader in the newest epoch, while it is up and the controller has not elected another.
-    pub(super) newest_leader: Option<(ProcessId, LeaderEpoch)>,
+    pub(in crate::check) newest_leader: Option<(ProcessId, LeaderEpoch)>,
     newest_epoch: LeaderEpoch,
     /// The smallest replication factor in the present leader epoch: a leader may not know of a larger one yet.
-    pub(super) least_replicas: usize,
+    pub(in crate::check) least_replicas: usize,
     /// Its topic was deleted.
-    pub(super) is_deleted: bool,
+    pub(in crate::check) is_deleted: bool,
     /// Every eligible replica had an unclean shutdown (KIP-966): its records may be lost.
-    pub(super) is_beyond_promise: bool,
+    pub(in crate::check) is_beyond_promise: bool,
     /// Records committed by leaders before this epoch may be lost, for that reason.
-    pub(super) given_up_before: LeaderEpoch,
+    pub(in crate::check) given_up_before: LeaderEpoch,
     /// The leader's log end a while ago.
-    pub(super) pace: CommitPace,
-    pub(super) transactions: CopyTransactions,
+    pub(in crate::check) pace: CommitPace,
+    pub(in crate::check) transactions: CopyTransactions,
     /// Committed offsets that some replica's cleaner removed.
-    pub(super) cleaned: Ranges,
+    pub(in crate::check) cleaned: Ranges,
     /// The highest log start offset that any replica ever had: records below may be unreadable.
-    pub(super) highest_start: Offset,
+    pub(in crate::check) highest_start: Offset,
     /// The committed log: one entry for each offset below the true high watermark. A replica's log is kept as a difference from it.
     trunk: Vec<ComparedRecord>,
     commits: Vec<(LeaderEpoch, Offset)>,
@@ -161,7 +161,7 @@ pub(super) struct PartitionLedger {
 
 impl PartitionLedger {
     /// A partition without any events.
-    pub(super) fn new(partition: TopicPartition) -> Self {
+    pub(in crate::check) fn new(partition: TopicPartition) -> Self {
         Self {
             partition,
             facts: None,
@@ -182,67 +182,67 @@ impl PartitionLedger {
     }
 
     /// An offset of this partition.
-    pub(super) fn place(&self, offset: Offset) -> Place {
+    pub(in crate::check) fn place(&self, offset: Offset) -> Place {
         Place::new(self.partition, offset)
     }
 
     /// Whether these committed metadata are newer than what is known. Of a deleted partition nothing is.
-    pub(super) fn is_news(&self, now: &PartitionFacts) -> bool {
+    pub(in crate::check) fn is_news(&self, now: &PartitionFacts) -> bool {
         !self.is_deleted && self.facts.as_ref().is_none_or(|known| known.partition_epoch < now.partition_epoch)
     }
 
     /// Whether it has clients' records, not metadata.
-    pub(super) fn is_data(&self) -> bool {
+    pub(in crate::check) fn is_data(&self) -> bool {
         self.partition != TopicPartition::METADATA
     }
 
-    pub(super) fn isr(&self) -> BrokerSet {
+    pub(in crate::check) fn isr(&self) -> BrokerSet {
         self.facts.as_ref().map_or(BrokerSet::EMPTY, |facts| facts.isr)
     }
 
-    pub(super) fn is_in_sync(&self, process: ProcessId) -> bool {
+    pub(in crate::check) fn is_in_sync(&self, process: ProcessId) -> bool {
         matches!(process, ProcessId::Broker(broker) if self.isr().contains(broker))
     }
 
     /// The true high watermark.
-    pub(super) fn committed_end(&self) -> Offset {
+    pub(in crate::check) fn committed_end(&self) -> Offset {
         end_of(&self.trunk)
     }
 
     /// Whether a consumer can expect to read the record at `offset`: it is committed, no replica's log starts after it, no
     /// replica's cleaner removed it, and it is neither a marker nor part of an aborted transaction.
-    pub(super) fn is_readable(&self, offset: Offset) -> bool {
+    pub(in crate::check) fn is_readable(&self, offset: Offset) -> bool {
         let is_there = offset >= self.highest_start && self.committed(offset).is_some() && !self.cleaned.contains(offset);
         is_there && !self.transactions.is_hidden(offset)
     }
 
     /// The committed record at `offset`.
-    pub(super) fn committed(&self, offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn committed(&self, offset: Offset) -> Option<ComparedRecord> {
         entry_at(&self.trunk, offset)
     }
 
     /// Whether the committed log has the record before `offset` as well, neither deleted nor cleaned away on any replica.
-    pub(super) fn has_before(&self, offset: Offset, digest: Digest) -> bool {
+    pub(in crate::check) fn has_before(&self, offset: Offset, digest: Digest) -> bool {
         let is_it = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
         (self.highest_start.0..offset.0).map(Offset).any(is_it)
     }
 
     /// The end (excluded) of what leaders of epochs before `epoch` committed.
-    pub(super) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
+    pub(in crate::check) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
         let earlier = self.commits.iter().take_while(|(committer, _)| *committer < epoch);
         earlier.map(|(_, end)| *end).max().unwrap_or(Offset::ZERO)
     }
 
-    pub(super) fn copies(&self) -> &[LogCopy] {
+    pub(in crate::check) fn copies(&self) -> &[LogCopy] {
         &self.copies
     }
 
-    pub(super) fn copy(&self, process: ProcessId) -> Option<&LogCopy> {
+    pub(in crate::check) fn copy(&self, process: ProcessId) -> Option<&LogCopy> {
         self.copies.iter().find(|copy| copy.process == process)
     }
 
     /// One replica's log, empty if it is new.
-    pub(super) fn copy_mut(&mut self, process: ProcessId) -> &mut LogCopy {
+    pub(in crate::check) fn copy_mut(&mut self, process: ProcessId) -> &mut LogCopy {
         let index = self.copies.iter().position(|copy| copy.process == process).unwrap_or_else(|| {
             self.copies.push(LogCopy::new(process));
             self.copies.len() - 1
@@ -251,12 +251,12 @@ impl PartitionLedger {
     }
 
     /// The record at `offset` of a replica's log.
-    pub(super) fn entry(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
         copy.entry(&self.trunk, offset)
     }
 
     /// From now on the transactions are those of this leader's log. Returns those that have ended.
-    pub(super) fn lead_transactions(&mut self, leader: ProcessId, epoch: LeaderEpoch) -> Vec<EndedTransaction> {
+    pub(in crate::check) fn lead_transactions(&mut self, leader: ProcessId, epoch: LeaderEpoch) -> Vec<EndedTransaction> {
         let mut transactions = std::mem::take(&mut self.transactions);
         let copy = self.copy(leader);
         let ended = transactions.lead(epoch, |offset, written_in| {
@@ -269,18 +269,18 @@ impl PartitionLedger {
     }
 
     /// Whether a replica's log has this record at `offset`, or starts after it.
-    pub(super) fn holds(&self, copy: &LogCopy, offset: Offset, digest: Digest) -> bool {
+    pub(in crate::check) fn holds(&self, copy: &LogCopy, offset: Offset, digest: Digest) -> bool {
         offset < copy.start || self.entry(copy, offset).is_some_and(|entry| entry.digest == digest)
     }
 
     /// The record at `offset` that a replica had when its disk last lost data.
-    pub(super) fn entry_before_loss(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
+    pub(in crate::check) fn entry_before_loss(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
         copy.entry_before_loss(&self.trunk, offset)
     }
 
     /// Whether a replica has all committed records that no replica has deleted by retention. A follower may differ below its leader's
     /// log start: the leader has forgotten the epochs there, and the follower deletes these records with its next answer.
-    pub(super) fn holds_all_committed(&self, copy: &LogCopy) -> bool {
+    pub(in crate::check) fn holds_all_committed(&self, copy: &LogCopy) -> bool {
         let end = self.committed_end();
         copy.agreed() >= end
             || copy.end() >= end && {
@@ -290,7 +290,7 @@ impl PartitionLedger {
     }
 
     /// The first offset below `end` at which the first log has a record that the second does not have.
-    pub(super) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
+    pub(in crate::check) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
         if one.agreed().min(other.agreed()) >= end {
             return None;
         }
@@ -305,7 +305,7 @@ impl PartitionLedger {
     }
 
     /// A replica that has this record, which a consumer read beyond the true high watermark.
-    pub(super) fn exposed_by(&self, offset: Offset, digest: Digest) -> Option<ProcessId> {
+    pub(in crate::check) fn exposed_by(&self, offset: Offset, digest: Digest) -> Option<ProcessId> {
         if offset < self.committed_end() {
             return None;
         }
@@ -314,7 +314,7 @@ impl PartitionLedger {
     }
 
     /// A leader of `epoch` reports that all below `to` is committed.
-    pub(super) fn advance_committed(&mut self, process: ProcessId, epoch: LeaderEpoch, to: Offset) -> CommitAdvance {
+    pub(in crate::check) fn advance_committed(&mut self, process: ProcessId, epoch: LeaderEpoch, to: Offset) -> CommitAdvance {
         let from = self.committed_end();
         let mut commit = CommitAdvance { from, to: from, differs_at: None };
         let Some(copy) = self.copies.iter().find(|copy| copy.process == process) else { return commit };
@@ -344,7 +344,7 @@ impl PartitionLedger {
     }
 
     /// A broker acts as the leader. Returns whether there is or was no leader in a newer epoch.
-    pub(super) fn become_leader(&mut self, process: ProcessId, epoch: LeaderEpoch, high_watermark: Offset) -> bool {
+    pub(in crate::check) fn become_leader(&mut self, process: ProcessId, epoch: LeaderEpoch, high_watermark: Offset) -> bool {
         let excused = self.suspects().union(self.lost_since(epoch));
         let copy = self.copy_mut(process);
         copy.is_offline = false;
@@ -362,14 +362,14 @@ impl PartitionLedger {
         true
     }
 
-    pub(super) fn advance_high_watermark(&mut self, process: ProcessId, epoch: LeaderEpoch, new: Offset) {
+    pub(in crate::check) fn advance_high_watermark(&mut self, process: ProcessId, epoch: LeaderEpoch, new: Offset) {
         let copy = self.copy_mut(process);
         copy.high_watermark = new;
         copy.led = Some((epoch, new));
     }
 
     /// A process is no longer the leader of this partition.
-    pub(super) fn forget_role(&mut self, process: ProcessId) {
+    pub(in crate::check) fn forget_role(&mut self, process: ProcessId) {
         if let Some(copy) = self.existing_copy_mut(process) {
             copy.leads = None;
         }
@@ -377,7 +377,7 @@ impl PartitionLedger {
     }
 
     /// The committed metadata of the partition changed.
-    pub(super) fn change(&mut self, facts: Arc<PartitionFacts>) {
+    pub(in crate::check) fn change(&mut self, facts: Arc<PartitionFacts>) {
         let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
         for copy in &mut self.copies {
             let ProcessId::Broker(broker) = copy.process else { continue };
@@ -395,7 +395,7 @@ impl PartitionLedger {
     }
 
     /// The topic was deleted: nothing is promised about it any more.
-    pub(super) fn delete(&mut self) {
+    pub(in crate::check) fn delete(&mut self) {
         self.is_deleted = true;
         self.facts = None;
         self.newest_leader = None;
@@ -403,7 +403,7 @@ impl PartitionLedger {
 
     /// A replica's log was deleted. A leader that does not know that yet may still count on it; if the controller does not, that is
     /// no loss.
-    pub(super) fn delete_copy(&mut self, process: ProcessId) {
+    pub(in crate::check) fn delete_copy(&mut self, process: ProcessId) {
         self.forget_role(process);
         if !self.is_candidate(process) {
             self.excuse(process);
@@ -416,7 +416,7 @@ impl PartitionLedger {
     }
 
     /// The replica's disk lost data of this log (or worse): it does not count until it has left the ISR.
-    pub(super) fn suspect(&mut self, process: ProcessId, disk: DiskState) {
+    pub(in crate::check) fn suspect(&mut self, process: ProcessId, disk: DiskState) {
         let copy = self.copy_mut(process);
         copy.remember();
         copy.disk = copy.disk.max(disk);

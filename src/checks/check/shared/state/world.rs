@@ -2,7 +2,7 @@
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
-use crate::check::log_copy::DiskState;
+use crate::check::shared::log_copy::DiskState;
 use tribunal_model::event::{DiskFault, Event, FaultFact, WorldFact};
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{ProcessId, TopicPartition};

@@ -4,9 +4,9 @@
 
 use super::quiet::Unsettled;
 use crate::check::group::settled;
-use crate::check::ledger::PartitionLedger;
-use crate::check::log_copy::LogCopy;
-use crate::check::state::SharedState;
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::LogCopy;
+use crate::check::shared::state::SharedState;
 use tribunal_model::event::is_internal;
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId};
 use tribunal_model::time::Instant;

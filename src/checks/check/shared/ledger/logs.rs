@@ -5,7 +5,7 @@
 //! Called by: `Checks`.
 
 use super::PartitionLedger;
-use crate::check::log_copy::{ComparedRecord, LogCopy, Written};
+use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
 use tribunal_model::event::{BatchFacts, RecoveryFacts};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId};
 
@@ -18,7 +18,7 @@ impl PartitionLedger {
         changed
     }
 
-    pub(in super::super) fn append(&mut self, process: ProcessId, batch: &BatchFacts) -> Written {
+    pub(in crate::check) fn append(&mut self, process: ProcessId, batch: &BatchFacts) -> Written {
         let cleaned = std::mem::take(&mut self.cleaned);
         let written = self.change_copy(process, |copy, trunk| copy.append(trunk, &cleaned, batch));
         self.cleaned = cleaned;
@@ -30,7 +30,7 @@ impl PartitionLedger {
     /// log and goes on behind it.
     ///
     /// Source: `LeaderEpochFileCache.endOffsetFor`: for an epoch before its first it returns the start of the first.
-    pub(in super::super) fn follow_start(&mut self, process: ProcessId, leader: BrokerId) {
+    pub(in crate::check) fn follow_start(&mut self, process: ProcessId, leader: BrokerId) {
         let Some(start) = self.copy(ProcessId::Broker(leader)).map(|copy| copy.start) else { return };
         if self.copy(process).is_some_and(|copy| copy.agreed() < start) {
             self.change_copy(process, |copy, trunk| copy.let_go_below(trunk, start));
@@ -38,25 +38,25 @@ impl PartitionLedger {
     }
 
     /// A replica's log start offset moved.
-    pub(in super::super) fn advance_start(&mut self, process: ProcessId, new: Offset) {
+    pub(in crate::check) fn advance_start(&mut self, process: ProcessId, new: Offset) {
         self.change_copy(process, |copy, trunk| copy.advance_start(trunk, new));
         self.highest_start = self.highest_start.max(new);
     }
 
     /// A replica's cleaner removed the record at this offset. It still counts as held, as long as it was committed.
-    pub(in super::super) fn clean(&mut self, process: ProcessId, offset: Offset) {
+    pub(in crate::check) fn clean(&mut self, process: ProcessId, offset: Offset) {
         self.copy_mut(process).gaps.insert(offset);
         if offset < self.committed_end() {
             self.cleaned.insert(offset);
         }
     }
 
-    pub(in super::super) fn truncate(&mut self, process: ProcessId, to: Offset) {
+    pub(in crate::check) fn truncate(&mut self, process: ProcessId, to: Offset) {
         self.change_copy(process, |copy, trunk| copy.cut(trunk, to));
     }
 
     /// A replica recovered its log. Returns the offsets that an unreported cleaning had removed.
-    pub(in super::super) fn recover(&mut self, process: ProcessId, recovery: &RecoveryFacts) -> Vec<Offset> {
+    pub(in crate::check) fn recover(&mut self, process: ProcessId, recovery: &RecoveryFacts) -> Vec<Offset> {
         let gone = self.change_copy(process, |copy, trunk| copy.recover(trunk, recovery));
         for offset in &gone {
             self.clean(process, *offset);
@@ -66,7 +66,7 @@ impl PartitionLedger {
 
     /// Truncates the committed log to what this new leader has of it: the rest is lost and has been reported. Returns the lost
     /// records.
-    pub(in super::super) fn abandon_lost(&mut self, leader: ProcessId) -> Vec<ComparedRecord> {
+    pub(in crate::check) fn abandon_lost(&mut self, leader: ProcessId) -> Vec<ComparedRecord> {
         let Some(cut) = self.copy(leader).map(LogCopy::agreed).filter(|agreed| *agreed < self.committed_end()) else {
             return Vec::new();
         };

@@ -16,23 +16,23 @@ mod storage;
 mod transactions;
 mod world;
 
-use super::KafkaFault;
-use super::change::ObservedChange;
-use super::clients::sends::ClientSends;
-use super::counts::Counts;
-use super::finding::CheckContext;
-use super::group::ObservedGroups;
-use super::group::idle_time::IdleTimes;
-use super::known::comparison::IsrComparison;
-use super::known::liveness::Liveness;
-use super::known::quiet::QuietTime;
-use super::ledger::{Ledger, PartitionLedger};
-use super::list::CheckList;
-use super::promises::Promises;
-use super::quorum::quorum_time::QuorumTime;
-use super::storage::Keeping;
-use super::transactions::CoordinatedIds;
-use super::transactions::applications::ApplicationTransactions;
+use crate::check::KafkaFault;
+use crate::check::change::ObservedChange;
+use crate::check::clients::sends::ClientSends;
+use crate::check::counts::Counts;
+use crate::check::finding::CheckContext;
+use crate::check::group::ObservedGroups;
+use crate::check::group::idle_time::IdleTimes;
+use crate::check::shared::comparison::IsrComparison;
+use crate::check::shared::liveness::Liveness;
+use crate::check::shared::quiet::QuietTime;
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::list::CheckList;
+use crate::check::promises::Promises;
+use crate::check::quorum::quorum_time::QuorumTime;
+use crate::check::storage::Keeping;
+use crate::check::transactions::CoordinatedIds;
+use crate::check::transactions::applications::ApplicationTransactions;
 use crate::trace::Names;
 use tribunal_model::event::{Event, Fact, GroupId, GroupKind};
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
@@ -40,38 +40,38 @@ use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct SharedState {
+pub(in crate::check) struct SharedState {
     /// What the run's settings promise.
-    pub(super) promises: Promises,
-    pub(super) counts: Counts,
+    pub(in crate::check) promises: Promises,
+    pub(in crate::check) counts: Counts,
     /// How long the metadata quorum had a leader.
-    pub(super) quorum_time: QuorumTime,
-    pub(super) names: Names,
+    pub(in crate::check) quorum_time: QuorumTime,
+    pub(in crate::check) names: Names,
     /// Which processes are up.
-    pub(super) live: Liveness,
+    pub(in crate::check) live: Liveness,
     /// The committed records, and each replica's copy.
-    pub(super) ledger: Ledger,
+    pub(in crate::check) ledger: Ledger,
     /// What producers have sent.
-    pub(super) sends: ClientSends,
-    pub(super) groups: ObservedGroups,
-    pub(super) idle_times: IdleTimes,
+    pub(in crate::check) sends: ClientSends,
+    pub(in crate::check) groups: ObservedGroups,
+    pub(in crate::check) idle_times: IdleTimes,
     /// The rules of retention and compaction, and the clocks by which they are applied.
-    pub(super) keeping: Keeping,
+    pub(in crate::check) keeping: Keeping,
     /// The transactions as applications know them.
-    pub(super) applications: ApplicationTransactions,
+    pub(in crate::check) applications: ApplicationTransactions,
     /// The transactions as their coordinators know them.
-    pub(super) coordinated: CoordinatedIds,
+    pub(in crate::check) coordinated: CoordinatedIds,
     /// Topics with the name of a deleted one, and since when.
-    pub(super) made_again: SortedMap<TopicId, Instant>,
+    pub(in crate::check) made_again: SortedMap<TopicId, Instant>,
     quiet: QuietTime,
     /// Brokers that registered after an unclean shutdown.
     unclean_shutdowns: BrokerSet,
 }
 
 /// The checks, while an event changes the state.
-pub(super) struct Listeners<'a> {
-    pub(super) event: &'a Event,
-    pub(super) checks: &'a mut CheckList,
+pub(in crate::check) struct Listeners<'a> {
+    pub(in crate::check) event: &'a Event,
+    pub(in crate::check) checks: &'a mut CheckList,
 }
 
 impl Listeners<'_> {
@@ -86,7 +86,7 @@ const BY_NAME: Duration = Duration::from_secs(10);
 
 impl SharedState {
     /// Of a topic that was made again: where the partition of the deleted one ended.
-    pub(super) fn old_end(&self, partition: TopicPartition) -> Option<Offset> {
+    pub(in crate::check) fn old_end(&self, partition: TopicPartition) -> Option<Offset> {
         self.made_again.get(&partition.topic)?;
         let name = self.names.topic(partition.topic);
         let old = self.names.topics().filter(|(id, other)| *id != partition.topic && *other == name);
@@ -96,18 +96,18 @@ impl SharedState {
 
     /// Whether two members may have a partition of a topic that was made again: its coordinator (consumer protocol) knows owners by the
     /// topic's id, and the members know them by its name.
-    pub(super) fn owners_by_name(&self, now: Instant, group: &GroupId, partition: TopicPartition) -> Option<KafkaFault> {
+    pub(in crate::check) fn owners_by_name(&self, now: Instant, group: &GroupId, partition: TopicPartition) -> Option<KafkaFault> {
         let is_new = self.made_again.get(&partition.topic).is_some_and(|since| now.since(*since) < BY_NAME);
         let has_targets = self.groups.group(group).is_some_and(|group| group.kind == GroupKind::Consumer);
         (is_new && has_targets).then_some(KafkaFault::TwoOwners)
     }
 
-    pub(super) fn new(promises: Promises) -> Self {
+    pub(in crate::check) fn new(promises: Promises) -> Self {
         Self { keeping: Keeping::new(&promises), quiet: QuietTime::new(&promises), promises, ..Self::default() }
     }
 
     /// The process of an event is awake, whatever it did before. This comes first: what is due is looked for among processes at work.
-    pub(super) fn wake(&mut self, checks: &mut Listeners<'_>) {
+    pub(in crate::check) fn wake(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
         self.counts.observe(event);
         if is_of_a_machine(&event.fact) && self.live.wake(event.process, event.at) {
@@ -116,7 +116,7 @@ impl SharedState {
     }
 
     /// Takes an event up.
-    pub(super) fn apply(&mut self, checks: &mut Listeners<'_>) {
+    pub(in crate::check) fn apply(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
         // Before the event counts: it may be the next disturbance, and the state at the end of the quiet time is meant.
         if self.quiet.is_due(event.at) {

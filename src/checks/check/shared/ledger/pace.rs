@@ -12,7 +12,7 @@ const WHILE: Duration = Duration::from_secs(1);
 const TWO_WHILES: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, Default)]
-pub(in super::super) struct CommitPace {
+pub(in crate::check) struct CommitPace {
     since: Instant,
     recent: Offset,
     older: Offset,
@@ -20,14 +20,14 @@ pub(in super::super) struct CommitPace {
 
 impl CommitPace {
     /// The log grows from this end at this moment.
-    pub(in super::super) fn note(&mut self, at: Instant, end: Offset) {
+    pub(in crate::check) fn note(&mut self, at: Instant, end: Offset) {
         if at.since(self.since) >= WHILE {
             *self = Self { since: at, recent: end, older: self.recent };
         }
     }
 
     /// An end that it had reached at least a second ago, if its end is this one now.
-    pub(in super::super) fn settled_end(&self, now: Instant, end: Offset) -> Offset {
+    pub(in crate::check) fn settled_end(&self, now: Instant, end: Offset) -> Offset {
         let quiet = now.since(self.since);
         if quiet < WHILE {
             self.older

@@ -2,7 +2,7 @@
 //!
 //! Called by: `state`; read by `strong-isr` and `weak-isr`.
 
-use crate::check::ledger::PartitionLedger;
+use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Copy, Debug, Default)]

@@ -11,7 +11,7 @@ use tribunal_model::ids::{Digest, LeaderEpoch, Offset};
 
 impl LogCopy {
     /// Replaces the log by the recovered one. Returns the offsets that are missing now and were not before.
-    pub(in super::super) fn recover(&mut self, trunk: &[ComparedRecord], recovery: &RecoveryFacts) -> Vec<Offset> {
+    pub(in crate::check) fn recover(&mut self, trunk: &[ComparedRecord], recovery: &RecoveryFacts) -> Vec<Offset> {
         let old = self.clone();
         let first = recovery.batches.first().map_or(recovery.end, |batch| batch.base);
         // The cleaner may have removed the first records, so that the first batch begins above the log start.
@@ -39,7 +39,7 @@ impl LogCopy {
     }
 
     /// Whether an offset may be missing on its disk: it was missing before, or its cleaner was at work there.
-    pub(in super::super) fn may_lack(&self, offset: Offset) -> bool {
+    pub(in crate::check) fn may_lack(&self, offset: Offset) -> bool {
         self.lacked(offset) || self.cleaning_to.is_some_and(|to| offset < to)
     }
 
