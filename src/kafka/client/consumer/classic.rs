@@ -7,6 +7,7 @@
 //! Source: Kafka's `AbstractCoordinator`, `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429. Called by: the poll, answers,
 //! deadlines.
 
+use crate::client::consumer::commits::CommitId;
 use tribunal_model::sorted::SortedMap;
 
 use super::KafkaConsumer;
@@ -114,7 +115,7 @@ impl KafkaConsumer {
         true
     }
 
-    fn note_last_commit(&mut self, commit: Option<u32>) {
+    fn note_last_commit(&mut self, commit: Option<CommitId>) {
         if let Some(member) = self.classic() {
             member.last_commit = commit;
         }

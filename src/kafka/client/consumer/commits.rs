@@ -31,6 +31,10 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tribunal_model::protocol::{MemberEpoch, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
 use tribunal_model::time::{Duration, Instant, Trail};
 
+/// A commit of one consumer, from its call to its answer. Partitions have plain numbers: their keys in `KafkaConsumer::assigned`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::client) struct CommitId(u32);
+
 /// What a commit is for, which decides who waits for the answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum CommitWaiter {
@@ -48,7 +52,7 @@ pub(in crate::client) enum CommitWaiter {
 struct PendingCommit {
     facts: Arc<CommitFacts>,
     /// The partitions' numbers in the consumer, in the same order.
-    numbers: Vec<u32>,
+    partition_numbers: Vec<u32>,
     partitions: Vec<OffsetToCommit>,
     waiter: CommitWaiter,
     deadline: Instant,
@@ -70,7 +74,7 @@ struct PositionToCommit {
 /// The partitions of a commit: their numbers in `assigned`, the offsets for events, and what is sent, in the same order.
 #[derive(Default)]
 struct CommittedPartitions {
-    numbers: Vec<u32>,
+    partition_numbers: Vec<u32>,
     offsets: Vec<(TopicPartition, Offset)>,
     partitions: Vec<OffsetToCommit>,
 }
@@ -81,8 +85,8 @@ const NOT_ASSIGNED: u32 = u32::MAX;
 /// The commits that are not answered yet.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Commits {
-    next: u32,
-    pending: SortedMap<u32, PendingCommit>,
+    next: CommitId,
+    pending: SortedMap<CommitId, PendingCommit>,
 }
 
 impl Commits {
@@ -91,8 +95,8 @@ impl Commits {
         self.pending.values().any(|commit| !commit.is_in_flight)
     }
 
-    pub(super) fn is_pending(&self, number: u32) -> bool {
-        self.pending.contains_key(&number)
+    pub(super) fn is_pending(&self, id: CommitId) -> bool {
+        self.pending.contains_key(&id)
     }
 
     /// The back-off of failed commits is over.
@@ -104,11 +108,11 @@ impl Commits {
 impl PendingCommit {
     /// Drops the partitions that the consumer no longer has.
     fn retain_partitions(&mut self, has: impl Fn(u32) -> bool) {
-        let kept: Vec<bool> = self.numbers.iter().map(|number| has(*number)).collect();
+        let kept: Vec<bool> = self.partition_numbers.iter().map(|number| has(*number)).collect();
         if kept.iter().all(|is_kept| *is_kept) {
             return;
         }
-        retain_marked(&mut self.numbers, &kept);
+        retain_marked(&mut self.partition_numbers, &kept);
         retain_marked(&mut self.partitions, &kept);
         retain_marked(&mut Arc::make_mut(&mut self.facts).offsets, &kept);
     }
@@ -144,8 +148,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Commits the positions of all partitions that have one. Returns the number of the commit, if there is anything to wait for.
-    pub(in crate::client) fn commit_positions(&mut self, waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<u32> {
+    /// Commits the positions of all partitions that have one. Returns the commit, if there is anything to wait for.
+    pub(in crate::client) fn commit_positions(&mut self, waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
         let mut partitions = Vec::new();
         for (number, assigned) in &self.assigned {
             if self.notices.is_some() {
@@ -197,13 +201,13 @@ impl KafkaConsumer {
         offsets: Vec<OffsetToCommit>,
         waiter: CommitWaiter,
         cx: &mut Context<'_>,
-    ) -> Result<u32, ErrorCode> {
+    ) -> Result<CommitId, ErrorCode> {
         let mut of_commit = CommittedPartitions::default();
         for offset in offsets {
             let OffsetToCommit { partition: named, .. } = &offset;
             let number = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(named)).first().copied();
             let topic = self.metadata.id_of(&named.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
-            of_commit.numbers.push(number.unwrap_or(NOT_ASSIGNED));
+            of_commit.partition_numbers.push(number.unwrap_or(NOT_ASSIGNED));
             of_commit.offsets.push((TopicPartition::new(topic, named.partition), offset.offset));
             of_commit.partitions.push(offset);
         }
@@ -238,16 +242,16 @@ impl KafkaConsumer {
         offset: Offset,
         epoch: LeaderEpoch,
         cx: &mut Context<'_>,
-    ) -> Option<u32> {
+    ) -> Option<CommitId> {
         self.commit(&[PositionToCommit { number, offset, leader_epoch: Some(epoch) }], CommitWaiter::Application, cx)
     }
 
-    fn commit(&mut self, positions: &[PositionToCommit], waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<u32> {
+    fn commit(&mut self, positions: &[PositionToCommit], waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
         let mut of_commit = CommittedPartitions::default();
         for PositionToCommit { number, offset, leader_epoch } in positions.iter().copied() {
             let Some(assigned) = self.assigned.get(&number) else { continue };
             let (Some(partition), Some(topic)) = (assigned.partition, self.metadata.name(assigned.topic)) else { continue };
-            of_commit.numbers.push(number);
+            of_commit.partition_numbers.push(number);
             of_commit.offsets.push((partition, offset));
             let partition = NamedPartition { topic: topic.to_owned(), partition: assigned.index };
             of_commit.partitions.push(OffsetToCommit { partition, offset, leader_epoch, metadata: String::new() });
@@ -264,9 +268,9 @@ impl KafkaConsumer {
         of_commit: CommittedPartitions,
         waiter: CommitWaiter,
         cx: &mut Context<'_>,
-    ) -> Result<u32, ErrorCode> {
+    ) -> Result<CommitId, ErrorCode> {
         let group = self.group.as_ref().ok_or(ErrorCode::InvalidGroupId)?;
-        let CommittedPartitions { numbers, offsets, partitions } = of_commit;
+        let CommittedPartitions { partition_numbers, offsets, partitions } = of_commit;
         let MemberEpoch { member, epoch } = group.member_epoch();
         let facts = Arc::new(CommitFacts { group: group.identity.group.clone(), member, epoch, offsets });
         cx.emit(ClientFact::CommitInvoked { commit: facts.clone() });
@@ -274,12 +278,12 @@ impl KafkaConsumer {
             cx.emit(ClientFact::CommitAnswered { commit: facts, code: Some(code) });
             return Err(code);
         }
-        let number = self.commits.next;
-        self.commits.next = number.wrapping_add(1);
+        let id = self.commits.next;
+        self.commits.next = CommitId(id.0.wrapping_add(1));
         let deadline = cx.mono().plus(self.commit_timeout(waiter));
         let commit = PendingCommit {
             facts,
-            numbers,
+            partition_numbers,
             partitions,
             waiter,
             deadline,
@@ -288,9 +292,9 @@ impl KafkaConsumer {
             failures: 0,
             trail: cx.trail(),
         };
-        self.commits.pending.insert(number, commit);
+        self.commits.pending.insert(id, commit);
         self.update_commit_timer(cx);
-        Ok(number)
+        Ok(id)
     }
 
     fn commit_timeout(&self, waiter: CommitWaiter) -> Duration {
@@ -331,14 +335,14 @@ impl KafkaConsumer {
         let assigned = &self.assigned;
         let is_waiting_member_commit = |commit: &PendingCommit| commit.waiter == CommitWaiter::Member && !commit.is_in_flight;
         let mut empty = Vec::new();
-        for (number, commit) in self.commits.pending.iter_mut().filter(|(_, commit)| is_waiting_member_commit(commit)) {
+        for (id, commit) in self.commits.pending.iter_mut().filter(|(_, commit)| is_waiting_member_commit(commit)) {
             commit.retain_partitions(|number| assigned.contains_key(&number));
             if commit.partitions.is_empty() {
-                empty.push(*number);
+                empty.push(*id);
             }
         }
-        for number in empty {
-            self.complete_commit(number, Some(ErrorCode::UnknownMemberId), cx);
+        for id in empty {
+            self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx);
         }
     }
 
@@ -347,23 +351,23 @@ impl KafkaConsumer {
         self.drop_lost_partitions(cx);
         let Some(group) = self.group.as_mut().filter(|group| group.reachable().is_some()) else { return };
         let MemberEpoch { member, epoch } = group.member_epoch();
-        let (id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
+        let (group_id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
         let is_due = |commit: &PendingCommit| !commit.is_in_flight && !commit.is_backing_off;
-        let due: Vec<u32> = self.commits.pending.iter().filter(|(_, commit)| is_due(commit)).map(|(number, _)| *number).collect();
+        let due: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_due(commit)).map(|(id, _)| *id).collect();
         // A classic member that has left the group since the commit was made has no id to commit with. Without an id, like a
         // consumer without a group, an empty group would accept the outdated offsets (Kafka's
         // `ConsumerCoordinator.sendOffsetCommitRequest` fails there).
         let has_left = matches!(&group.member, ProtocolMember::Classic(member) if member.state == JoinState::Unjoined);
         if has_left && self.is_subscribed() {
-            due.into_iter().for_each(|number| self.complete_commit(number, Some(ErrorCode::UnknownMemberId), cx));
+            due.into_iter().for_each(|id| self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx));
             return;
         }
-        for number in due {
-            let Some(commit) = self.commits.pending.get_mut(&number) else { continue };
+        for id in due {
+            let Some(commit) = self.commits.pending.get_mut(&id) else { continue };
             commit.is_in_flight = true;
             update_identity(&mut commit.facts, &member, epoch);
             let request = OffsetCommitRequest {
-                group: id.clone(),
+                group: group_id.clone(),
                 epoch,
                 member: member.clone(),
                 instance: instance.clone(),
@@ -371,23 +375,23 @@ impl KafkaConsumer {
             };
             cx.resume(commit.trail);
             let timeout = self.setup.config.request_timeout;
-            self.send_to_coordinator(request.into(), GroupRequest::Commit(number), timeout, cx);
+            self.send_to_coordinator(request.into(), GroupRequest::Commit(id), timeout, cx);
         }
         self.update_commit_timer(cx);
     }
 
     /// Handles the answer to OffsetCommit.
-    pub(super) fn apply_committed(&mut self, from: BrokerId, number: u32, response: &OffsetCommitResponse, cx: &mut Context<'_>) {
+    pub(super) fn apply_committed(&mut self, from: BrokerId, id: CommitId, response: &OffsetCommitResponse, cx: &mut Context<'_>) {
         // One error fails the whole commit. A retry commits all its partitions again, which does no harm: the offsets are the
         // same.
         let Some(code) = response.partitions.iter().find_map(|(_, error)| *error) else {
-            self.complete_commit(number, None, cx);
+            self.complete_commit(id, None, cx);
             return;
         };
         let sent = self
             .commits
             .pending
-            .get(&number)
+            .get(&id)
             .map(|commit| MemberEpoch { member: commit.facts.member.clone(), epoch: commit.facts.epoch });
         match code {
             // After a timeout, too, Kafka looks for the coordinator again: the broker may have lost that role and cannot
@@ -406,14 +410,14 @@ impl KafkaConsumer {
             }
             _ => {}
         }
-        self.retry_or_fail_commit(number, code, cx);
+        self.retry_or_fail_commit(id, code, cx);
     }
 
     /// A commit failed or its answer was lost: retries it if it is waited for and the error is retriable.
-    pub(super) fn retry_or_fail_commit(&mut self, number: u32, code: ErrorCode, cx: &mut Context<'_>) {
+    pub(super) fn retry_or_fail_commit(&mut self, id: CommitId, code: ErrorCode, cx: &mut Context<'_>) {
         let backoff = self.backoff;
         let speaks_consumer_protocol = self.consumer_member().is_some();
-        let Some(commit) = self.commits.pending.get_mut(&number) else { return };
+        let Some(commit) = self.commits.pending.get_mut(&id) else { return };
         // A member of the consumer protocol does not wait for a deleted topic before it revokes its partitions. Otherwise the
         // position could be committed for a new topic of the same name, whose first records would then not be read.
         let is_deleted =
@@ -423,7 +427,7 @@ impl KafkaConsumer {
         let is_retriable = (code.is_retriable() || code == ErrorCode::StaleMemberEpoch) && !is_deleted;
         let is_waited_for = matches!(commit.waiter, CommitWaiter::Application | CommitWaiter::Member);
         if !is_waited_for || !is_retriable || cx.mono() >= commit.deadline {
-            self.complete_commit(number, Some(code), cx);
+            self.complete_commit(id, Some(code), cx);
             return;
         }
         commit.is_in_flight = false;
@@ -442,9 +446,9 @@ impl KafkaConsumer {
         let now = cx.mono();
         // A commit in flight ends with its answer or with its connection.
         let is_over = |commit: &PendingCommit| !commit.is_in_flight && commit.deadline <= now;
-        let over: Vec<u32> = self.commits.pending.iter().filter(|(_, commit)| is_over(commit)).map(|(number, _)| *number).collect();
-        for number in over {
-            self.complete_commit(number, Some(code), cx);
+        let over: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_over(commit)).map(|(id, _)| *id).collect();
+        for id in over {
+            self.complete_commit(id, Some(code), cx);
         }
         self.update_commit_timer(cx);
     }
@@ -457,13 +461,13 @@ impl KafkaConsumer {
         self.update_commit_timer(cx);
     }
 
-    fn complete_commit(&mut self, number: u32, code: Option<ErrorCode>, cx: &mut Context<'_>) {
-        let Some(commit) = self.commits.pending.remove(&number) else { return };
+    fn complete_commit(&mut self, id: CommitId, code: Option<ErrorCode>, cx: &mut Context<'_>) {
+        let Some(commit) = self.commits.pending.remove(&id) else { return };
         self.notify_commit(&commit, code);
         cx.emit(ClientFact::CommitAnswered { commit: commit.facts, code });
         self.update_commit_timer(cx);
         match commit.waiter {
-            CommitWaiter::Application => self.answered_commits.push((number, code)),
+            CommitWaiter::Application => self.answered_commits.push((id, code)),
             CommitWaiter::AutoCommit if code.is_some_and(ErrorCode::is_retriable) => {
                 self.schedule_auto_commit_in(self.setup.config.retry_backoff, cx);
             }
@@ -477,7 +481,7 @@ impl KafkaConsumer {
         if self.notices.is_none() {
             return;
         }
-        for (number, committed) in commit.numbers.iter().zip(&commit.partitions) {
+        for (number, committed) in commit.partition_numbers.iter().zip(&commit.partitions) {
             let stored = self.assigned.get_mut(number).and_then(|assigned| assigned.stored.as_mut());
             if let Some(stored) = stored.filter(|stored| stored.offset == committed.offset) {
                 stored.is_committed = code.is_none();

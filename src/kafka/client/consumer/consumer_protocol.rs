@@ -11,6 +11,7 @@ use super::KafkaConsumer;
 use super::commits::CommitWaiter;
 use super::rebalance::RemovalReason;
 use crate::client::connection::{ClientTimer, GroupTimer};
+use crate::client::consumer::commits::CommitId;
 use crate::client::membership::consumer_protocol::{ConsumerMember, HeartbeatFields, MembershipState};
 use crate::client::membership::{GroupRequest, JoinedGroup, ProtocolMember, own_member_id};
 use tribunal_model::context::Context;
@@ -100,7 +101,7 @@ impl KafkaConsumer {
         }
     }
 
-    fn note_member_commit(&mut self, commit: Option<u32>) {
+    fn note_member_commit(&mut self, commit: Option<CommitId>) {
         if let Some(member) = self.consumer_member() {
             member.last_commit = commit;
         }

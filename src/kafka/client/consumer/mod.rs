@@ -58,7 +58,7 @@ use super::metadata::{Metadata, MetadataSetup};
 use super::position::AssignedPartition;
 pub use super::setup::{ConsumerSetup, StartFrom};
 use answers::ConsumerRequest;
-use commits::Commits;
+use commits::{CommitId, Commits};
 pub(super) use notices::{ConsumerNotice, Notices};
 use subscription::SubscriptionState;
 use tribunal_model::config::Switch;
@@ -97,7 +97,7 @@ pub(super) struct KafkaConsumer {
     /// The application needs the values of the records.
     pub(super) keeps_values: bool,
     /// The commits that have ended and that the application asked for, by number, with their errors.
-    pub(super) answered_commits: Vec<(u32, Option<ErrorCode>)>,
+    pub(super) answered_commits: Vec<(CommitId, Option<ErrorCode>)>,
     /// The process ends when the group has been left.
     ends_when_left: bool,
     /// What a service hears of its consumer; `None` for an application that a scenario declares.

@@ -13,6 +13,7 @@
 //! Source: Kafka's `AbstractCoordinator`, `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429, KIP-814.
 //! Called by: `consumer/classic`.
 
+use crate::client::consumer::commits::CommitId;
 use std::collections::BTreeMap;
 use tribunal_model::sorted::SortedMap;
 
@@ -75,7 +76,7 @@ pub(in crate::client) struct ClassicMembership {
     /// It has revoked the partitions that have to be revoked before it joins.
     pub(in crate::client) is_prepared: bool,
     /// The commit that has to be answered before partitions are revoked.
-    pub(in crate::client) last_commit: Option<u32>,
+    pub(in crate::client) last_commit: Option<CommitId>,
     /// Consecutive errors.
     pub(in crate::client) failures: u32,
     pub(in crate::client) is_heartbeat_in_flight: bool,

@@ -22,6 +22,7 @@
 //!
 //! Kafka differs: `MemberState` also has PREPARE_LEAVING and LEAVING; here revoking, reporting it and leaving is one turn.
 
+use crate::client::consumer::commits::CommitId;
 use tribunal_model::config::ConsumerConfig;
 use tribunal_model::event::MemberId;
 use tribunal_model::ids::TopicPartition;
@@ -75,7 +76,7 @@ pub(in crate::client) struct ConsumerMember {
     /// It reported its partitions before it had taken its whole target assignment: the next answer says what it may still take.
     pub(in crate::client) awaits_target: bool,
     /// The commit that has to be answered before partitions are revoked.
-    pub(in crate::client) last_commit: Option<u32>,
+    pub(in crate::client) last_commit: Option<CommitId>,
     /// Consecutive errors.
     pub(in crate::client) failures: u32,
     /// The heartbeat interval, which the coordinator sets.

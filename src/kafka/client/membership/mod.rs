@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use super::backoff::Backoff;
 use super::connection::Connections;
+use crate::client::consumer::commits::CommitId;
 use classic::ClassicMembership;
 use consumer_protocol::ConsumerMember;
 use tribunal_model::config::{ConsumerConfig, GroupProtocol};
@@ -52,7 +53,7 @@ pub(super) enum GroupRequest {
     /// OffsetFetch for the partitions with these numbers.
     OffsetFetch(Vec<u32>),
     /// OffsetCommit, by the consumer's own number of it.
-    Commit(u32),
+    Commit(CommitId),
 }
 
 /// The membership, by protocol.

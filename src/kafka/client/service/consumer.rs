@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use super::reply;
 use crate::client::assignor::assign;
+use crate::client::consumer::commits::CommitId;
 use crate::client::consumer::commits::CommitWaiter;
 use crate::client::consumer::poll::PolledPartition;
 use crate::client::consumer::{ConsumerNotice, KafkaConsumer, Notices};
@@ -24,7 +25,7 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug)]
 struct AwaitedCommit {
     /// Its number in the consumer.
-    commit: u32,
+    commit: CommitId,
     /// The number of the call.
     number: u32,
     offsets: Vec<(NamedPartition, Offset)>,
