@@ -76,6 +76,14 @@ impl WaitingRequest {
 /// The partitions to which a request may not write, with the error of each.
 pub(super) type Unverified = Vec<(TopicPartition, ErrorCode)>;
 
+/// How far a request has come.
+enum Verification {
+    /// The coordinator is asked, and the request waits for its answer.
+    Asked,
+    /// It can be served now.
+    Decided(Unverified),
+}
+
 impl Handler<TxnOffsetCommitRequest> for Broker {
     fn handle(&mut self, request: TxnOffsetCommitRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         self.verify(reply_to, request.into(), cx);
@@ -90,41 +98,46 @@ impl Broker {
         let queue = self.transactions.verifications.waiting.entry(reply_to.connection).or_default();
         queue.push_back(waiting);
         if queue.len() == 1 {
-            self.verify_first(reply_to.connection, cx);
+            self.serve_until_one_waits(reply_to.connection, cx);
         }
     }
 
-    /// Handles the requests of a connection until one has to wait for the coordinator.
-    fn verify_first(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) {
+    /// Serves the requests of a connection in order, up to the first that has to wait for its coordinator. `finish_verification` goes on
+    /// from there.
+    fn serve_until_one_waits(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) {
         while let Some(first) = self.transactions.verifications.waiting.get(&connection).and_then(VecDeque::front) {
-            let (reply_to, trail) = (first.reply_to, first.trail);
-            let rules = rules_of(&first.request, self.core.setup.variants.transactions);
-            let Some((transaction, partitions)) = self.unknown_partitions(&first.request) else {
-                cx.resume(trail);
-                self.serve_first(connection, &Vec::new(), cx);
-                continue;
-            };
-            cx.resume(trail);
-            let coordinator = self.find_coordinator(CoordinatorType::Transaction, &transaction.id, cx);
-            let Ok(coordinator) = coordinator else {
-                let unverified = partitions.iter().map(|partition| (*partition, ErrorCode::NotEnoughReplicas)).collect();
-                self.serve_first(connection, &unverified, cx);
-                continue;
-            };
-            let producer = transaction.producer;
-            let marker = |partition: &TopicPartition| self.core.partitions.get(*partition)?.log().last_marker(producer.id);
-            let with_markers = partitions.iter().map(|partition| (*partition, marker(partition))).collect();
-            let queue = self.transactions.verifications.waiting.get_mut(&connection);
-            if let Some(first) = queue.and_then(VecDeque::front_mut) {
-                (first.partitions, first.producer) = (with_markers, producer);
+            cx.resume(first.trail);
+            match self.begin_verification(connection, cx) {
+                Verification::Asked => return,
+                Verification::Decided(unverified) => self.serve_first(connection, &unverified, cx),
             }
-            let is_verification = rules == TransactionRules::Verification;
-            self.note_lowest(connection);
-            let request = AddPartitionsToTxnRequest { transaction, partitions, is_verification };
-            self.ask_peer(coordinator, request.into(), reply_to, cx);
-            return;
         }
         self.transactions.verifications.waiting.remove(&connection);
+    }
+
+    /// Asks the coordinator about the first request of a connection, if that is needed and possible.
+    fn begin_verification(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) -> Verification {
+        let queue = self.transactions.verifications.waiting.get(&connection);
+        let first = queue.and_then(VecDeque::front).expect("the caller has seen a request");
+        let (reply_to, rules) = (first.reply_to, rules_of(&first.request, self.core.setup.variants.transactions));
+        let Some((transaction, partitions)) = self.unknown_partitions(&first.request) else {
+            return Verification::Decided(Vec::new());
+        };
+        let Ok(coordinator) = self.find_coordinator(CoordinatorType::Transaction, &transaction.id, cx) else {
+            return Verification::Decided(partitions.iter().map(|partition| (*partition, ErrorCode::NotEnoughReplicas)).collect());
+        };
+        let producer = transaction.producer;
+        let marker = |partition: &TopicPartition| self.core.partitions.get(*partition)?.log().last_marker(producer.id);
+        let with_markers = partitions.iter().map(|partition| (*partition, marker(partition))).collect();
+        let queue = self.transactions.verifications.waiting.get_mut(&connection);
+        if let Some(first) = queue.and_then(VecDeque::front_mut) {
+            (first.partitions, first.producer) = (with_markers, producer);
+        }
+        let is_verification = rules == TransactionRules::Verification;
+        self.note_lowest(connection);
+        let request = AddPartitionsToTxnRequest { transaction, partitions, is_verification };
+        self.ask_peer(coordinator, request.into(), reply_to, cx);
+        Verification::Asked
     }
 
     fn note_lowest(&mut self, connection: ConnectionNumber) {
@@ -200,7 +213,7 @@ impl Broker {
         let is_asked = |partition: &TopicPartition| first.partitions.iter().any(|(other, _)| other == partition);
         unverified.extend(others.into_iter().filter(|other| !is_asked(other)).map(|other| (other, ErrorCode::NotLeaderOrFollower)));
         self.serve_first(waiting.connection, &unverified, cx);
-        self.verify_first(waiting.connection, cx);
+        self.serve_until_one_waits(waiting.connection, cx);
     }
 
     /// Whether a marker has come since `marker`: then the transaction that the coordinator has confirmed is over. With version 2 the marker
