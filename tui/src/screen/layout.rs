@@ -15,6 +15,17 @@ use ratatui_core::layout::Rect;
 /// The smallest screen, in columns and rows. A smaller one shows only a notice.
 pub const SIZE_MIN: (u16, u16) = (60, 16);
 
+/// The story pane gives rows to a view only down to these: its heading, what happened, why, and what comes next.
+const STORY_ROWS_KEPT: u16 = 5;
+/// Fewer rows would show a heading and a single event, so the view keeps them.
+const EVENT_ROWS_MIN: u16 = 3;
+/// The line of keys at the bottom.
+const KEY_ROWS: u16 = 1;
+/// The columns of the panes of processes and checks.
+const SIDE_COLUMNS: u16 = 56;
+/// From this width on the side panes leave the view more than 100 columns, which its records with their keys need.
+const SIDE_FROM_COLUMNS: u16 = 160;
+
 /// The area of each pane. A pane without room has an empty one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Areas {
@@ -32,7 +43,7 @@ pub struct Areas {
 pub struct BodyRows {
     /// With these it shows everything.
     pub rows: u16,
-    /// With fewer it hides something important. The story pane gives up rows for these, but keeps four.
+    /// With fewer it hides something important. The story pane gives up rows for these, down to [`STORY_ROWS_KEPT`].
     pub minimum: u16,
 }
 
@@ -43,20 +54,22 @@ pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Opt
     if area.width < SIZE_MIN.0 || area.height < SIZE_MIN.1 {
         return None;
     }
+    // The view comes first: at every height it keeps eight rows, and at the usual 24 the thirteen that three replicas need.
     let mut story = match area.height {
         ..20 => 3,
         20..24 => 4,
         24..30 => 6,
         30.. => 8,
     };
+    // On the lowest screens the timeline gives up one row, for the same reason.
     let timeline = if area.height < 18 { 2 } else { 3 };
-    let side_width = if area.width >= 160 { 56 } else { 0 };
-    let mut body = area.height - story - timeline - title - 1;
+    let side_width = if area.width >= SIDE_FROM_COLUMNS { SIDE_COLUMNS } else { 0 };
+    let mut body = area.height - story - timeline - title - KEY_ROWS;
     let wants = wants(body);
-    let given = wants.minimum.saturating_sub(body).min(story.saturating_sub(5));
+    let given = wants.minimum.saturating_sub(body).min(story.saturating_sub(STORY_ROWS_KEPT));
     (story, body) = (story - given, body + given);
     let spare = body.saturating_sub(wants.rows);
-    let events = if spare >= 3 { spare } else { 0 };
+    let events = if spare >= EVENT_ROWS_MIN { spare } else { 0 };
     let row = |y: u16, height: u16, from: u16, width: u16| Rect::new(area.x + from, area.y + y, width, height);
     let left = area.width - side_width;
     Some(Areas {
@@ -66,7 +79,7 @@ pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Opt
         side: row(title, body, left, side_width),
         story: row(title + body, story, 0, area.width),
         timeline: row(title + body + story, timeline, 0, area.width),
-        keys: row(title + body + story + timeline, 1, 0, area.width),
+        keys: row(title + body + story + timeline, KEY_ROWS, 0, area.width),
     })
 }
 

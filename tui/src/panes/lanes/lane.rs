@@ -2,7 +2,7 @@
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal::event::PartitionFacts;
-use tribunal::ids::{BrokerSet, Offset, ProcessId};
+use tribunal::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId};
 use tribunal::trace::view::{Cell, ProcessState, ReplicaView, Role, TransactionOutcome, TransactionRole};
 
 use super::super::put::{Pane, width};
@@ -10,6 +10,13 @@ use super::super::targets::ClickTarget;
 use super::{LaneContext, RIGHT};
 use crate::screen::recording::broker_name;
 use crate::screen::theme;
+
+/// The column of the sign of a replica's state, such as `★`.
+const MARK_COLUMN: i32 = 1;
+/// The column in which its name begins, and the words below that.
+const NAME_COLUMN: i32 = 3;
+/// The label of an epoch has two columns, so one digit.
+const LABELLED_EPOCH_MAX: u32 = 9;
 
 /// The state of a record, from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +50,7 @@ pub(super) fn draw(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32
     if rows >= 2 {
         let words = state_words(ctx, replica);
         let style = if is_healthy(ctx, replica) { theme::dim() } else { theme::fault() };
-        pane.put_within(3, y + 1, pane.width() - RIGHT - 3, &words, style);
+        pane.put_within(NAME_COLUMN, y + 1, pane.width() - RIGHT - NAME_COLUMN, &words, style);
         annotations(ctx, pane, y + 1, replica);
     }
 }
@@ -54,9 +61,9 @@ fn is_leader(ctx: &LaneContext<'_>, replica: &ReplicaView) -> bool {
 
 fn name(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let (mark, style) = mark(ctx, replica);
-    pane.glyph(1, y, mark, style);
+    pane.glyph(MARK_COLUMN, y, mark, style);
     let name = broker_name(&ctx.model.recording.names, replica.broker);
-    let x = pane.put(3, y, &name, if is_leader(ctx, replica) { theme::leader() } else { theme::strong() });
+    let x = pane.put(NAME_COLUMN, y, &name, if is_leader(ctx, replica) { theme::leader() } else { theme::strong() });
     let role = match replica.role {
         _ if replica.is_deleted => "deleted",
         Role::Offline => "offline",
@@ -220,11 +227,7 @@ fn cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
         if scale.has_keys() {
             pane.put(x, y, &with_key(ctx, state, &cell), style);
         } else {
-            // After compaction the first record may not be the first of its epoch, except in epoch 0.
-            let is_first = last_epoch.is_some() || cell.offset == replica.start || cell.epoch.0 > 0;
-            let is_free = cell.offset != replica.high_watermark && (cell.offset != replica.start || replica.start == scale.from);
-            let begins = last_epoch != Some(cell.epoch) && is_first && is_free && cell.epoch.0 < 10;
-            if begins {
+            if has_epoch_label(ctx, replica, &cell, last_epoch) {
                 pane.put(x - 1, y, &format!("e{}", cell.epoch.0), style);
             } else {
                 // Adjacent records of the same kind share a background.
@@ -236,6 +239,15 @@ fn cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
         }
         (last_epoch, last_style) = (Some(cell.epoch), Some(style));
     }
+}
+
+/// Whether a record without its key is drawn as the label of its epoch, such as `e3`. `last_epoch`: that of the record before it.
+fn has_epoch_label(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>, last_epoch: Option<LeaderEpoch>) -> bool {
+    // After compaction the first record that is left may not be the first of its epoch. An epoch above 0 is named all the same.
+    let is_first = last_epoch.is_some() || cell.offset == replica.start || cell.epoch.0 > 0;
+    // The label takes the column before the record, which the signs of the high watermark and of the log start need for themselves.
+    let has_room = cell.offset != replica.high_watermark && (cell.offset != replica.start || replica.start == ctx.scale.from);
+    last_epoch != Some(cell.epoch) && is_first && has_room && cell.epoch.0 <= LABELLED_EPOCH_MAX
 }
 
 /// A record with its key: `[k]`, `(k)`, `<k>`, `{k}`, `/k/`, `·k·`; a tombstone is `[k†`. Markers are `=C=` and `=A=`.
@@ -354,8 +366,14 @@ fn boundaries(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Repl
     }
 }
 
+/// The column in which `LEO` and `HW` begin: two blanks part them from the records.
+fn numbers_column(pane: &Pane<'_>) -> i32 {
+    pane.width() - RIGHT + 2
+}
+
+/// At the right edge: log end offset and high watermark; in a third row the last stable offset, or else the log start.
 fn numbers(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
-    let x = pane.width() - RIGHT + 2;
+    let x = numbers_column(pane);
     if rows >= 2 {
         pane.put(x, y, "LEO", theme::dim());
         pane.put_left_of(pane.width() - 1, y, &replica.end.to_string(), theme::strong());
@@ -421,11 +439,13 @@ fn annotations(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Rep
             pane.put_left_of(x, y, before, theme::dim());
         }
         let end = ctx.left + scale.boundary(replica.end);
-        if end - x >= 2 && x + 1 + width(after) < pane.width() - RIGHT + 2 && pane.is_blank(x + 1, x + 1 + width(after), y) {
+        // The word needs a record above its beginning, and must end before the numbers.
+        if end - x >= 2 && x + 1 + width(after) < numbers_column(pane) && pane.is_blank(x + 1, x + 1 + width(after), y) {
             pane.put(x + 1, y, after, theme::dim());
         }
         return;
     }
+    // A follower's own high watermark: its words stand left of the sign, else right of it, else there is the sign alone.
     let words = format!("own HW {high_watermark} ");
     if pane.is_blank(x - width(&words) - 1, x + 1, y) {
         pane.put_left_of(x, y, &words, theme::dim());
