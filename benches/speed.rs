@@ -21,11 +21,11 @@ use tribunal::choice::Odds;
 use tribunal::event::{Fact, ReplicaFact};
 use tribunal::ids::Step;
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::{HostKind, RunOptions, Session};
+use tribunal::sim::host::{RunOptions, Session};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::course::Course;
 use tribunal::trace::{Recorder, Trace};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// The same allocator as in the program.
 #[cfg(unix)]
@@ -72,7 +72,7 @@ fn storm() -> (u64, Elapsed) {
     let clock = Clock::start();
     let (mut events, mut turns) = (0, 0);
     for seed in 0..STORM_SEEDS {
-        let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false });
+        let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
         events += outcome.summary.events;
         turns += outcome.summary.turns;
     }

@@ -1,4 +1,4 @@
-//! The paths that modules had in earlier releases, kept for programs that use them. New code has no business here.
+//! The paths and names that modules and functions had in earlier releases, kept for programs that use them. New code has no business here.
 
 /// What was once in [`crate::sim`].
 pub mod sim {
@@ -18,5 +18,84 @@ pub mod sim {
         remedy => crate::trial::remedy, "moved to `tribunal::trial::remedy`";
         scenario => crate::scenario, "moved to `tribunal::scenario`";
         trial => crate::trial, "moved to `tribunal::trial`";
+    }
+}
+
+/// What [`crate::trial`] had instead of [`Trial`](crate::Trial).
+#[allow(deprecated, reason = "the old names use each other")]
+pub mod trial {
+    use crate::check::OwnCheck;
+    use crate::scenario::Scenario;
+    use crate::sim::host::HostKind;
+    use crate::{Outcome, Trial};
+
+    #[deprecated(note = "use `Trial`")]
+    #[derive(Clone, Debug)]
+    pub struct TrialOptions {
+        pub host: HostKind,
+        pub seed: u64,
+        /// Whether the outcome has the events.
+        pub keep_trace: bool,
+    }
+
+    #[deprecated(note = "use `Trial::of(scenario).with_check(…).run(seed)`")]
+    #[must_use]
+    pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl OwnCheck) -> Outcome {
+        Trial::of(scenario).run_checked(seed, Some(&mut check))
+    }
+
+    #[deprecated(note = "use `Trial::of(scenario).run(seed)`")]
+    #[must_use]
+    pub fn hold(scenario: &Scenario, options: &TrialOptions) -> Outcome {
+        Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).run(options.seed)
+    }
+
+    #[deprecated(note = "use `Trial::of(scenario).with_account().run(seed)`")]
+    #[must_use]
+    pub fn hold_with_account(scenario: &Scenario, options: &TrialOptions) -> Outcome {
+        Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).with_account().run(options.seed)
+    }
+}
+
+/// What [`crate::trial::batch`] had instead of [`Trial`](crate::Trial).
+pub mod batch {
+    use std::collections::BTreeSet;
+    use std::ops::{ControlFlow, Range};
+
+    use crate::check::OwnCheck;
+    use crate::scenario::Scenario;
+    use crate::{Batch, Failure, Plan, Trial};
+
+    #[deprecated(note = "use `Trial::of(scenario).with_check(check).run_seeds(seeds)`")]
+    #[must_use]
+    pub fn run_seeds_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
+        Trial::of(scenario).with_check(check).run_seeds(seeds)
+    }
+
+    #[deprecated(note = "use `Trial::run_plan`")]
+    pub fn hold(scenario: &Scenario, plan: &Plan, until_failure: bool, progress: &dyn Fn(u64, u64)) -> Batch {
+        Trial::of(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, _| {
+            progress(batch.seeds, batch.failed);
+            if until_failure && batch.failed > 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        })
+    }
+
+    #[deprecated(note = "use `Trial::run_plan`")]
+    pub fn hold_until(
+        scenario: &Scenario,
+        plan: &Plan,
+        after_each: &mut dyn FnMut(&Batch, &[Failure]) -> ControlFlow<()>,
+    ) -> Batch {
+        Trial::of(scenario).run_plan(plan, &BTreeSet::new(), &mut |batch, last| after_each(batch, &last.failures))
+    }
+
+    #[deprecated(note = "use `Trial::run_plan`")]
+    pub fn hold_rest(
+        scenario: &Scenario,
+        plan: &Plan,
+        done: &BTreeSet<u64>,
+        after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
+    ) -> Batch {
+        Trial::of(scenario).run_plan(plan, done, after_each)
     }
 }

@@ -65,8 +65,22 @@
 //! });
 //! ```
 //!
-//! [`run_seeds_with`] runs a check over many seeds. It judges each run while it goes on, and sees more than the events: what is committed,
+//! [`Trial::with_check`] runs a check over many seeds. It judges each run while it goes on, and sees more than the events: what is committed,
 //! and which replicas have it.
+//!
+//! ## Three ways to run
+//!
+//! | | |
+//! |---|---|
+//! | [`run`] | one seed, with all events |
+//! | [`run_seeds`] | many seeds on all cores, and their failures |
+//! | [`Trial`] | either with options: a check of your own, an account of each client, another host, a share of the seeds |
+//!
+//! ## A cluster for real clients
+//!
+//! `tribunal_serve::Served` (crate `tribunal-serve`) is a cluster in the process of your test that any Kafka client reaches over
+//! sockets. The test crashes, cuts and pauses its brokers, and gets a verdict on the records of its clients. The page "Test your
+//! application" of the book has an example.
 //!
 //! ## A service of your own
 //!
@@ -88,6 +102,17 @@
 //! * [`sim::host::Session`] can stop a run at any time, fork it and continue; [`trace`] has views of the cluster, causes and
 //!   explanations.
 //! * The program `tribunal` (crate `tribunal-tui`) also runs the `text` of a scenario, and shows the run step by step.
+//!
+//! ## What is promised, and what is internal
+//!
+//! **Promised:** all that this page re-exports at the root, with its methods and fields; the examples above; `service`, `testing` and
+//! `Served`; and [`trial`], [`scenario`], [`check`], [`trace`], [`event`], [`history`] and [`sim::host`] as far as they run, judge and
+//! read. That keeps working in later releases: what moves keeps its old path, deprecated. New events, checks and fields are added, so
+//! match with `_` and `..`.
+//!
+//! **Internal:** the machines and the world ([`broker`], [`controller`], [`coordinator`], [`replica`], [`raft`], [`log`], [`client`],
+//! [`node`], [`context`], [`protocol`], [`sim::world`]). They are public to be read, and for the program, the exercises and the tests.
+//! They follow Apache Kafka, and change with it.
 //!
 //! ## The modules
 //!
@@ -155,6 +180,10 @@ pub use time::{Duration, Instant};
 #[doc(inline)]
 pub use trace::{Names, Trace};
 #[doc(inline)]
-pub use trial::batch::{Batch, Failure, run_seeds, run_seeds_with};
+pub use trial::batch::{Batch, Failure, run_seeds};
 #[doc(inline)]
-pub use trial::{Outcome, run, run_with};
+pub use trial::explore::Plan;
+#[doc(inline)]
+pub use trial::{Outcome, Trial, run};
+#[allow(deprecated, reason = "the old names stay")]
+pub use trial::{batch::run_seeds_with, run_with};

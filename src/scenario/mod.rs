@@ -43,7 +43,7 @@ pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
     Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
-pub(crate) use parts::trigger_match::{ActionCounter, CountedAction, RecordCounter};
+pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::ANSWERED_APIS;
 pub use reader::expect::CHECKS;
 pub use reader::read::utf16;

@@ -117,7 +117,7 @@ impl ServiceTrial {
         self.with_traces(scenario, self.judge_seeds(scenario, seeds))
     }
 
-    /// The same with a check of your own, see [`run_seeds_with`](crate::run_seeds_with).
+    /// The same with a check of your own, see [`Trial::with_check`](crate::Trial::with_check).
     #[must_use]
     pub fn run_seeds_with<C: OwnCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
         self.with_traces(scenario, self.judge_seeds_with(scenario, seeds, check))
@@ -253,6 +253,8 @@ impl ServiceTrial {
             idle_times,
             account,
             trace: keep_trace.then(|| recorder.into_trace()),
+            // Without the function of its service the scenario gives another run.
+            scenario: None,
             met,
             miscounts,
             marks: Vec::new(),

@@ -60,7 +60,6 @@ impl InputLog {
             _ => inputs.push(WorldInput::Until { end, count: 1 }),
         }
     }
-
 }
 
 impl World {
@@ -84,7 +83,6 @@ impl World {
     pub fn take_inputs(&mut self, into: &mut Vec<WorldInput>) {
         self.outside.inputs.0.iter_mut().for_each(|inputs| into.append(inputs));
     }
-
 }
 
 macro_rules! inputs {

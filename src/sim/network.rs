@@ -8,8 +8,8 @@
 //!
 //! Invariant: a client has at most one open connection per server and purpose. Connection numbers are never used again.
 
-use super::faults::answers::AnswerFaults;
 use super::connecting::{Attempt, SetupFailures};
+use super::faults::answers::AnswerFaults;
 use super::faults::links::LinkFaults;
 use super::process::ProcessIndex;
 use super::retransmission::{Recovery, Way};

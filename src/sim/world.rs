@@ -14,10 +14,10 @@ use std::panic::Location;
 use std::sync::Arc;
 
 use super::assertion::guarded;
+use super::chaos::RandomFaults;
 use super::disk::SimDisk;
 use super::event_log::EventLog;
 use super::faults::Faults;
-use super::chaos::RandomFaults;
 use super::network::Network;
 use super::outside::Outside;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};

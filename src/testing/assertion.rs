@@ -9,7 +9,8 @@ use std::path::Path;
 use crate::check::OwnCheck;
 use crate::scenario::Scenario;
 use crate::trace::Trace;
-use crate::trial::batch::{self, Batch, Failure, NOTHING_TESTED, run_seeds, run_seeds_with};
+use crate::trial::Trial;
+use crate::trial::batch::{self, Batch, Failure, NOTHING_TESTED, run_seeds};
 use crate::trial::output_folder;
 use crate::trial::shrink::{Tested, shrink_by};
 
@@ -216,7 +217,7 @@ pub fn kept(scenario: &Scenario, seeds: Range<u64>) -> Result<(), NotKept> {
 /// The first failure, with the command that shows its run.
 #[track_caller]
 pub fn kept_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Result<(), NotKept> {
-    let judge = |scenario: &Scenario, seeds: Range<u64>| run_seeds_with(scenario, seeds, &check);
+    let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
     Subject { judge: &judge, trace: None, is_final: |_| false }.test(scenario, seeds, false)
 }
 
@@ -253,7 +254,7 @@ pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
 /// If [`kept_with`] returns an error.
 #[track_caller]
 pub fn assert_kept_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
-    let judge = |scenario: &Scenario, seeds: Range<u64>| run_seeds_with(scenario, seeds, &check);
+    let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
     pass(Subject { judge: &judge, trace: None, is_final: |_| false }.test(scenario, seeds, true));
 }
 

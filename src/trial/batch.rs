@@ -2,15 +2,16 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{ControlFlow, Range};
+use std::ops::Range;
 
-use super::explore::{Plan, explore};
-use super::{Outcome, TrialOptions};
-use crate::check::{Account, Checks, Counts, KafkaFault, OwnCheck, Status};
-use crate::marks::{MARKS, Mark, Marks};
+use super::{Outcome, Trial};
+use crate::check::{Account, Counts, KafkaFault, Status};
+use crate::marks::{MARKS, Mark};
 use crate::scenario::Scenario;
-use crate::sim::host::HostKind;
 use crate::time::Duration;
+
+#[allow(deprecated, reason = "the old names stay")]
+pub use crate::compat::batch::*;
 
 /// The name of failures that are unexpected counts.
 pub const COUNTS: &str = "counts";
@@ -126,63 +127,6 @@ pub struct Batch {
     pub counts: Counts,
 }
 
-/// Runs a scenario with every seed of a range on all cores, and a check of your own beside the others. [`super::run_with`] repeats a
-/// single run.
-///
-/// ```
-/// use std::collections::BTreeSet;
-///
-/// use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, RunState, Scenario};
-///
-/// /// What a group reads is committed: no failure can take it back.
-/// #[derive(Default)]
-/// struct ReadsAreSafe {
-///     reads: u64,
-/// }
-///
-/// impl OwnCheck for ReadsAreSafe {
-///     fn name(&self) -> &'static str {
-///         "reads-are-safe"
-///     }
-///
-///     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
-///         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else { return Ok(()) };
-///         self.reads += 1;
-///         let end = state.committed_end(poll.partition);
-///         if poll.position <= end { Ok(()) } else { Err(format!("read up to {}, and only {end} is committed", poll.position)) }
-///     }
-///
-///     fn cases(&self) -> u64 {
-///         self.reads
-///     }
-/// }
-///
-/// let scenario = Scenario::builder("orders")
-///     .duration(Duration::from_secs(5))
-///     .topic("orders", |topic| topic.replication_factor(3))
-///     .producer("p1", "orders", |producer| producer.records_per_second(50))
-///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest"))
-///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
-///     .build()?;
-/// let batch = tribunal::run_seeds_with(&scenario, 0..20, ReadsAreSafe::default);
-/// assert_eq!(batch.failures, []);
-/// # Ok::<(), tribunal::Mistake>(())
-/// ```
-///
-/// If no run had a case for the check, that is a failure as well: it has tested nothing.
-#[must_use]
-pub fn run_seeds_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
-    let first = seeds.start;
-    let one = |seed| Some(one_of_many(scenario, seed, Some(&mut check())));
-    let mut was_tested = false;
-    let mut look_at = |outcome: &Outcome| was_tested |= has_own_case(outcome);
-    let mut batch = gather(scenario, &Plan::of(seeds), &one, &mut look_at, &mut |_, _| ControlFlow::Continue(()));
-    if batch.seeds > 0 && !was_tested {
-        batch.add_untested(first, check().name());
-    }
-    batch
-}
-
 /// Whether a check of the user's, which stands after all others, had a case in this run.
 pub(crate) fn has_own_case(outcome: &Outcome) -> bool {
     outcome.checks.last().is_some_and(|own| own.status != Status::NotExercised)
@@ -191,67 +135,12 @@ pub(crate) fn has_own_case(outcome: &Outcome) -> bool {
 /// Runs a scenario with every seed of a range on all cores, and returns the failures. [`super::run`] repeats a single run.
 #[must_use]
 pub fn run_seeds(scenario: &Scenario, seeds: Range<u64>) -> Batch {
-    hold(scenario, &Plan::of(seeds), false, &|_, _| ())
-}
-
-/// Runs a trial for every seed of the plan. `progress` gets the numbers of trials that are done and that failed.
-pub fn hold(scenario: &Scenario, plan: &Plan, until_failure: bool, progress: &dyn Fn(u64, u64)) -> Batch {
-    hold_until(scenario, plan, &mut |batch, _| {
-        progress(batch.seeds, batch.failed);
-        if until_failure && batch.failed > 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
-    })
-}
-
-/// Runs a trial for every seed of the plan, until `after_each` breaks. It gets the results so far and the new failures.
-pub fn hold_until(scenario: &Scenario, plan: &Plan, after_each: &mut dyn FnMut(&Batch, &[Failure]) -> ControlFlow<()>) -> Batch {
-    hold_rest(scenario, plan, &BTreeSet::new(), &mut |batch, last| after_each(batch, &last.failures))
-}
-
-/// Runs a trial for every seed of the plan that is not `done` yet, until `after_each` breaks. It gets the results so far, and those of the
-/// last trial alone.
-pub fn hold_rest(
-    scenario: &Scenario,
-    plan: &Plan,
-    done: &BTreeSet<u64>,
-    after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
-) -> Batch {
-    let one = |seed| (!done.contains(&seed)).then(|| one_of_many(scenario, seed, None));
-    gather(scenario, plan, &one, &mut |_| (), after_each)
-}
-
-/// A run with an account and without a hash.
-fn one_of_many(scenario: &Scenario, seed: u64, own: Option<&mut dyn OwnCheck>) -> Outcome {
-    let options = TrialOptions { host: HostKind::Plain, seed, keep_trace: false };
-    let mut checks = Checks::new(scenario.drawn(seed).promises());
-    checks.keep_account();
-    let mut marks = Marks::default();
-    let outcome = super::judged(scenario, &options, checks, own, &mut |event, _| marks.observe(event));
-    Outcome { marks: marks.reached().collect(), ..outcome }
-}
-
-/// Runs `one` for every seed of the plan, and adds up the outcomes that there are. `after_each` gets the sum and what the last run has added.
-fn gather(
-    scenario: &Scenario,
-    plan: &Plan,
-    one: &(dyn Fn(u64) -> Option<Outcome> + Sync),
-    look_at: &mut dyn FnMut(&Outcome),
-    after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
-) -> Batch {
-    let mut batch = Batch::default();
-    explore(plan, one, |_, outcome| {
-        let Some(outcome) = outcome else { return ControlFlow::Continue(()) };
-        look_at(&outcome);
-        let last = Batch::of(scenario, &outcome);
-        batch.add(&last);
-        after_each(&batch, &last)
-    });
-    batch.sort();
-    batch
+    Trial::of(scenario).run_seeds(seeds)
 }
 
 impl Batch {
     /// What one trial adds.
-    fn of(scenario: &Scenario, outcome: &Outcome) -> Self {
+    pub(super) fn of(scenario: &Scenario, outcome: &Outcome) -> Self {
         let Outcome { seed, .. } = *outcome;
         let found: Vec<_> = super::failures(scenario, &outcome.checks).collect();
         let is_failure = |name| found.iter().any(|check| check.name == name);

@@ -1,33 +1,31 @@
 //! Trials: a run that is recorded, checked, and compared with what its scenario expects.
 //!
-//! [`run`] is the short form; [`hold`] has options for the host and for the events. [`batch`] runs a scenario under many seeds,
-//! [`explore`] distributes seeds over all cores, [`what_if`] lists the faults that can be tried at a step, and [`remedy`] finds settings under which a record would not have been lost.
+//! There are three ways to run: [`run`] for one seed, [`run_seeds`](batch::run_seeds) for many, and [`Trial`] for either with options.
+//! [`verdict`] puts the result into words, [`batch`] adds up many results, [`explore`] distributes seeds over all cores, [`what_if`]
+//! lists the faults that can be tried at a step, and [`remedy`] finds settings under which a record would not have been lost.
 
 pub mod batch;
 pub mod doom;
 pub mod explore;
+mod options;
 pub mod remedy;
 pub mod shrink;
+pub mod verdict;
 pub mod what_if;
 
 use std::collections::BTreeSet;
 use std::panic::Location;
 
-use crate::check::loss::{Verdict, command as command_line};
 use crate::check::{Account, CheckResult, Checks, Counts, IdleTime, OwnCheck, Status, Watched};
-use crate::event::{Event, RunFacts};
+use crate::event::Event;
 use crate::marks::Mark;
-use crate::scenario::{Expectation, Scenario, embedded, run_text};
-use crate::sim::host::{self, HostKind, RunOptions, RunSummary};
-use crate::trace::{Names, Recorder, Trace};
+use crate::scenario::{Expectation, Scenario};
+use crate::sim::host::{self, RunOptions, RunSummary};
+use crate::trace::{Names, Trace};
 
-#[derive(Clone, Debug)]
-pub struct TrialOptions {
-    pub host: HostKind,
-    pub seed: u64,
-    /// Whether the outcome has the events.
-    pub keep_trace: bool,
-}
+#[allow(deprecated, reason = "the old names stay")]
+pub use crate::compat::trial::*;
+pub use options::Trial;
 
 /// The result of a trial.
 #[derive(Debug)]
@@ -46,10 +44,12 @@ pub struct Outcome {
     pub stored_again: u64,
     /// How long partitions had no consumer, by group.
     pub idle_times: Vec<IdleTime>,
-    /// The results of each client, with [`hold_with_account`].
+    /// The results of each client, with [`Trial::with_account`].
     pub account: Option<Account>,
-    /// The events, with [`TrialOptions::keep_trace`].
+    /// The events, unless [`Trial::keep_trace`] is off.
     pub trace: Option<Trace>,
+    /// The scenario, where the events are kept and it alone gives the run. [`Outcome::verdict`] runs it again with other settings.
+    pub scenario: Option<Box<Scenario>>,
     /// Whether the expectation is met; `None` when the scenario has none for its settings.
     pub met: Option<bool>,
     /// The rare situations that the run came into, if it is one of many ([`batch`]).
@@ -67,7 +67,7 @@ impl Outcome {
         self.checks.iter().find(|check| check.name == name)
     }
 
-    /// All events in order; empty without [`TrialOptions::keep_trace`].
+    /// All events in order; empty if [`Trial::keep_trace`] is off.
     #[must_use]
     pub fn events(&self) -> &[Event] {
         self.trace.as_ref().map_or(&[], |trace| &trace.events)
@@ -76,7 +76,7 @@ impl Outcome {
     /// A check of your own. `check` gets every event in order; its first error violates the claim. It may keep state in variables
     /// that it captures.
     ///
-    /// The result is `not-exercised` without [`TrialOptions::keep_trace`].
+    /// The result is `not-exercised` if [`Trial::keep_trace`] is off.
     ///
     /// ```
     /// use tribunal::{Duration, Fact, Scenario, Status, WorldFact};
@@ -101,65 +101,19 @@ impl Outcome {
         };
         CheckResult { name, status, decides: true, step, place: None, detail, known: None }
     }
-
-    /// The explanation of a violated check from the events: for a lost record which broker acknowledged it, where its copies were,
-    /// and what removed them. It ends with the command that repeats the run. For a scenario from code, write its `text` to the file
-    /// in that command.
-    #[must_use]
-    pub fn verdict(&self, check: &CheckResult) -> Verdict {
-        let run = self.trace.as_ref().and_then(Trace::run);
-        let command = run.map(|run| {
-            // An embedded scenario runs by its name, any other by its file. The texts are compared, since a file may have the same
-            // name.
-            let is_embedded = embedded(&run.scenario).is_some_and(|(_, text)| run_text(text) == run.text);
-            let ending = if is_embedded { "" } else { ".toml" };
-            command_line(&RunFacts { scenario: format!("{}{ending}", run.scenario), ..(**run).clone() })
-        });
-        Verdict::of(self.events(), check, command.as_deref())
-    }
 }
 
 /// Runs a scenario with a seed, keeps its events and judges it. The same scenario and seed give the same outcome on every machine.
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
-    hold(scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: true })
-}
-
-/// The same with a check of your own, whose result stands in [`Outcome::checks`]. It judges the run while it goes on, and sees what is
-/// committed.
-#[must_use]
-pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl OwnCheck) -> Outcome {
-    let options = TrialOptions { host: HostKind::Plain, seed, keep_trace: true };
-    hold_with(scenario, &options, Checks::new(scenario.drawn(seed).promises()), Some(&mut check))
-}
-
-/// Runs a scenario and judges it: "holds a trial". Nothing is paused or held back.
-#[must_use]
-pub fn hold(scenario: &Scenario, options: &TrialOptions) -> Outcome {
-    hold_with(scenario, options, Checks::new(scenario.drawn(options.seed).promises()), None)
-}
-
-/// Runs a scenario and judges it, with an [`Account`] of the results of each client, which costs some time and memory.
-#[must_use]
-pub fn hold_with_account(scenario: &Scenario, options: &TrialOptions) -> Outcome {
-    let mut checks = Checks::new(scenario.drawn(options.seed).promises());
-    checks.keep_account();
-    hold_with(scenario, options, checks, None)
-}
-
-fn hold_with(scenario: &Scenario, options: &TrialOptions, checks: Checks, own: Option<&mut dyn OwnCheck>) -> Outcome {
-    let mut recorder = Recorder::new(options.keep_trace);
-    let mut outcome = judged(scenario, options, checks, own, &mut |event, source| recorder.observe(event, source));
-    outcome.hash = recorder.hash();
-    outcome.trace = options.keep_trace.then(|| recorder.into_trace());
-    outcome
+    Trial::of(scenario).run(seed)
 }
 
 /// Runs a scenario and judges it. `record` gets every event; hash and trace are the caller's to fill in. With many seeds nobody reads
 /// them, so those runs do not compute them.
 fn judged(
     scenario: &Scenario,
-    options: &TrialOptions,
+    run: &RunOptions,
     mut checks: Checks,
     own: Option<&mut dyn OwnCheck>,
     record: &mut dyn FnMut(&Event, &'static Location<'static>),
@@ -172,8 +126,7 @@ fn judged(
             None => checks.observe(event),
         }
     };
-    let run = RunOptions { host: options.host, ..RunOptions::of(options.seed) };
-    let summary = host::run(scenario, &run, &mut observe);
+    let summary = host::run(scenario, run, &mut observe);
     let (counts, idle_times, account) = (*checks.counts(), checks.idle_times(), checks.account());
     let (lost_records, stored_again) = (checks.lost_records(), checks.stored_again());
     let missing = missing_topics(scenario, checks.names());
@@ -184,8 +137,9 @@ fn judged(
     let miscounts = miscounts(scenario, &counts);
     let mut warnings = warnings(scenario, &summary, &checks);
     warnings.extend(missing);
+    warnings.extend(verdict::unjudged_warning(met, &checks));
     Outcome {
-        seed: options.seed,
+        seed: run.seed,
         summary,
         hash: 0,
         checks,
@@ -195,6 +149,7 @@ fn judged(
         idle_times,
         account,
         trace: None,
+        scenario: None,
         met,
         marks: Vec::new(),
         miscounts,

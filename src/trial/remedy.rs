@@ -1,11 +1,10 @@
 //! Tests the settings that a verdict suggests. A suggestion is printed only if the same run with it keeps the records.
 
-use super::TrialOptions;
+use super::Trial;
 use crate::check::loss::{Suggestion, Verdict};
 use crate::check::{Account, CheckResult, Status};
 use crate::config::{Variant, Variants};
 use crate::scenario::Scenario;
-use crate::sim::host::HostKind;
 
 /// Repeats the run with each suggestion of the verdict, then with today's rules instead of older ones. Returns the verdict with the
 /// first that keeps what was lost, or with the note that none does. Skips settings that are in force already.
@@ -50,7 +49,7 @@ fn is_in_force(scenario: &Scenario, setting: &str) -> bool {
 /// holds.
 fn keeps(scenario: &Scenario, seed: u64, settings: &[String], verdict: &Verdict, violated: &CheckResult) -> bool {
     let Some(changed) = changed(scenario, settings) else { return false };
-    let outcome = super::hold_with_account(&changed, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false });
+    let outcome = Trial::of(&changed).keep_trace(false).with_account().run(seed);
     // With other settings the run takes another course, in which another producer may lose records. The verdict is about this one.
     match verdict.producer() {
         Some(producer) => outcome.account.as_ref().is_some_and(|account| !has_lost(account, producer)),

@@ -7,14 +7,12 @@ use tribunal::check::loss::Verdict;
 use tribunal::check::{CheckResult, Checks, Status};
 use tribunal::event::{ClientFact, Fact};
 use tribunal::scenario::{Scenario, embedded};
-use tribunal::sim::host::HostKind;
 use tribunal::time::Duration;
 use tribunal::trial::remedy;
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 fn hold(scenario: &Scenario) -> Outcome {
-    let options = TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: true };
-    trial::hold_with_account(scenario, &options)
+    Trial::of(scenario).with_account().run(scenario.seed)
 }
 
 fn read(text: &str) -> Scenario {

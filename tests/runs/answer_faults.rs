@@ -6,11 +6,10 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{ApiKey, ClientFact, DropReason, Event, Fact, FaultIndex, LogFact, MessageFacts, NetworkFact};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::{Scenario, stories};
-use tribunal::sim::host::HostKind;
 use tribunal::time::Duration;
 use tribunal::trace::{View, cause};
 use tribunal::trial::what_if::{self, Target};
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 /// A producer that sends a record every 100 ms, one at a time, and these faults.
 fn run(producer: &str, faults: &[&str]) -> Outcome {
@@ -22,7 +21,7 @@ fn run(producer: &str, faults: &[&str]) -> Outcome {
          topic = \"bills\"\nload = {{ from = \"1150ms\", until = \"2100ms\", rate = 10 }}\n{faults}"
     );
     let scenario = Scenario::read(&text, "answers.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: true })
+    Trial::of(&scenario).run(1)
 }
 
 fn events(outcome: &Outcome) -> &[Event] {
@@ -153,8 +152,7 @@ fn the_late_answers_of_a_server_end_with_it() {
 fn the_answer_at_the_cursor_can_be_dropped() {
     let (_, text) = stories().find(|(name, _)| *name == "06-lost-ack").expect("it is embedded");
     let scenario = Scenario::read(text, "lost-ack").expect("it has no mistake");
-    let options = TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: true };
-    let before = trial::hold(&scenario, &options);
+    let before = Trial::of(&scenario).run(scenario.seed);
     let is_answer = |event: &&Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::Produce && message.is_response);
     let answers: Vec<&Event> = events(&before).iter().filter(is_answer).collect();
     assert!(answers.len() > 1);
@@ -162,7 +160,7 @@ fn the_answer_at_the_cursor_can_be_dropped() {
         let names = before.trace.as_ref().expect("it was kept").names();
         let changes = what_if::changes(&scenario, events(&before), &names, &View::new(), Target::Message(answer.step));
         let change = changes.iter().find(|change| change.text.contains("is dropped")).expect("it can be dropped");
-        let after = trial::hold(&change.argument.apply(&scenario).expect("it has no mistake"), &options);
+        let after = Trial::of(&change.argument.apply(&scenario).expect("it has no mistake")).run(scenario.seed);
         let dropped: Vec<_> = events(&after)
             .iter()
             .filter_map(|event| match event.fact {

@@ -11,9 +11,8 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{ApiKey, ClientFact, ControllerFact, Event, Fact, LogFact, RaftFact, ReplicaFact, WorldFact};
 use tribunal::ids::{BrokerId, Offset, ProcessId, TopicId};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// Enough seeds that a race which half of them lose cannot hide.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
@@ -52,7 +51,7 @@ fn a_topic_with_named_replicas_is_made_when_they_have_registered() {
                 [[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n";
     let scenario = Scenario::read(text, "named.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
     for seed in 1..=80 {
-        let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: true });
+        let outcome = Trial::of(&scenario).run(seed);
         let events = outcome.trace.expect("it was kept").events;
         let is_made = |event: &Event| matches!(event.fact, Fact::Controller(ControllerFact::TopicCreated { .. }));
         assert!(events.iter().any(is_made), "seed {seed}");
@@ -255,7 +254,7 @@ fn a_leader_that_stood_still_leads_until_it_has_another_connection_to_the_contro
                 [[faults]]\nat = \"10s\"\npause = \"b1\"\nresume-after = \"15s\"\n";
     let scenario = Scenario::read(text, "thawed.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
     for seed in SEEDS {
-        let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: true });
+        let outcome = Trial::of(&scenario).run(seed);
         let events = outcome.trace.expect("it was kept").events;
         let at = |is_meant: fn(&Fact) -> bool| {
             let of_broker = events.iter().filter(|event| event.process == ProcessId::Broker(BrokerId(1)));

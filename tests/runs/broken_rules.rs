@@ -4,11 +4,10 @@ use std::path::Path;
 
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 fn status(scenario: &Scenario, check: &str) -> Status {
-    let outcome = trial::hold(scenario, &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false });
+    let outcome = Trial::of(scenario).keep_trace(false).run(scenario.seed);
     assert_eq!(outcome.met, Some(true), "{}: {:?}", scenario.name, outcome.checks);
     outcome.checks.iter().find(|result| result.name == check).expect("it is in the table").status
 }

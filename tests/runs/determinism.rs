@@ -5,10 +5,10 @@ use tribunal::event::Event;
 use tribunal::ids::Step;
 use tribunal::scenario::{Scenario, stories};
 use tribunal::sim::host::{self, HostKind, RunOptions, Session};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
-    trial::hold(scenario, &TrialOptions { host, seed, keep_trace: false }).hash
+    Trial::of(scenario).host(host).keep_trace(false).run(seed).hash
 }
 
 /// Each eighth story. `.ci/run` compares all of them, on more seeds and in a release build, with their hashes in `hashes.tsv` and on

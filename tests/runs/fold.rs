@@ -7,10 +7,9 @@ use tribunal::check::Status;
 use tribunal::event::{ClientFact, ControllerFact, Event, Fact, FaultFact, LogFact, ReplicaFact, WorldFact, is_internal};
 use tribunal::ids::Step;
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::trace::Names;
 use tribunal::trace::fold::{self, Folded, LINES, Part};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 struct Run {
     events: Vec<Event>,
@@ -23,7 +22,7 @@ fn run(file: &str) -> Run {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{file}: {error}"));
     let scenario = Scenario::read(&text, file).unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: true });
+    let outcome = Trial::of(&scenario).run(scenario.seed);
     let violated = outcome.checks.iter().filter(|check| check.status == Status::Violated);
     let violations: Vec<Step> = violated.filter_map(|check| check.step).collect();
     let events = outcome.trace.expect("it was kept").events;

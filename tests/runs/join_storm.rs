@@ -3,8 +3,7 @@
 
 use tribunal::event::{Fact, GroupFact, GroupState};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 const MEMBERS: usize = 200;
 const PARTITIONS: usize = 400;
@@ -17,7 +16,7 @@ fn storm(config: &str) -> (Vec<usize>, usize) {
          group = \"g1\"\ntopics = [\"orders\"]\nconfig = {{ {config} }}\n"
     );
     let scenario = Scenario::read(&text, "join-storm.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: true });
+    let outcome = Trial::of(&scenario).run(1);
     assert_ne!(outcome.met, Some(false), "{:?}", outcome.miscounts);
     let (mut plan, mut plans, mut is_stable) = (Vec::new(), 0, false);
     for event in &outcome.trace.as_ref().expect("it was kept").events {

@@ -3,8 +3,7 @@
 
 use tribunal::check::{KafkaFault, Status};
 use tribunal::scenario::{Scenario, embedded};
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// The story without what it expects, as if it were somebody's own scenario.
 fn unexpecting(story: &str) -> Scenario {
@@ -25,8 +24,7 @@ fn each_is_told_by_name_and_fails_nothing() {
     ];
     for fault in faults {
         let scenario = unexpecting(fault.story());
-        let options = TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false };
-        let outcome = trial::hold(&scenario, &options);
+        let outcome = Trial::of(&scenario).keep_trace(false).run(scenario.seed);
         let violated = outcome.checks.iter().filter(|check| check.decides && check.status == Status::Violated);
         assert_eq!(violated.map(|check| check.name).collect::<Vec<_>>(), [""; 0], "{fault}");
         assert!(outcome.checks.iter().any(|check| check.known == Some(fault)), "{fault}");

@@ -4,8 +4,7 @@ use tribunal::choice::Luck;
 use tribunal::event::{ClientFact, Event, Fact};
 use tribunal::ids::PartitionIndex;
 use tribunal::scenario::{MUSEUM, Scenario, ScenarioKind};
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 fn exhibits() -> Vec<(&'static str, Scenario)> {
     let read = |(name, text): &(&'static str, &'static str)| (*name, Scenario::read(text, name).expect("exhibits are well formed"));
@@ -13,7 +12,7 @@ fn exhibits() -> Vec<(&'static str, Scenario)> {
 }
 
 fn hold(scenario: &Scenario, seed: u64) -> Outcome {
-    trial::hold(scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false })
+    Trial::of(scenario).keep_trace(false).run(seed)
 }
 
 fn violated(outcome: &Outcome) -> Vec<String> {

@@ -10,16 +10,15 @@ use std::ops::RangeInclusive;
 use tribunal::event::{ClientFact, CloseReason, Event, Fact, NetworkFact, RaftFact, ReplicaFact};
 use tribunal::ids::{BrokerId, ProcessId, TopicPartition};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// Between two checks of the ISRs, which come every 15 s.
 const STRIKES: &str = "38s";
 
 fn run(text: &str, seed: u64) -> Vec<Event> {
     let scenario = Scenario::read(text, "network.toml").unwrap_or_else(|mistake| panic!("{mistake}"));
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: true });
+    let outcome = Trial::of(&scenario).run(seed);
     outcome.trace.expect("it was kept").events
 }
 

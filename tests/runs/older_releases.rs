@@ -6,8 +6,7 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{ApiKey, ClientFact, ControllerFact, Event, Fact};
 use tribunal::ids::BrokerId;
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 const WRITER: &str = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { acks = \"all\" }\n\
                       load = { from = \"3s\", until = \"28s\", rate = 20, keys = 4 }\n";
@@ -18,7 +17,7 @@ fn run(kafka: &str, parts: &str) -> Vec<Event> {
         "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\n\n[cluster]\nbrokers = 3\nkafka = \"{kafka}\"\n\n{parts}"
     );
     let scenario = Scenario::read(&text, "older.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: true });
+    let outcome = Trial::of(&scenario).run(1);
     outcome.trace.expect("it was kept").events
 }
 

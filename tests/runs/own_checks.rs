@@ -1,6 +1,6 @@
 //! Checks that a program brings along.
 
-use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, ReplicaFact, RunState, Scenario, Status, run_seeds_with, run_with};
+use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, ReplicaFact, RunState, Scenario, Status, Trial};
 
 fn scenario() -> Scenario {
     Scenario::builder("orders")
@@ -55,19 +55,19 @@ impl OwnCheck for Watermarks {
 
 #[test]
 fn an_own_check_sees_the_state_before_and_after_an_event() {
-    let outcome = run_with(&scenario(), 1, Watermarks::default());
+    let outcome = Trial::of(&scenario()).with_check(Watermarks::default).run(1);
     let own = outcome.check("watermarks").expect("it stands beside the others");
     assert_eq!(own.status, Status::Ok, "{}", own.detail);
-    let outcome = run_with(&scenario(), 1, Watermarks { limit: Some(20), ..Watermarks::default() });
+    let outcome = Trial::of(&scenario()).with_check(|| Watermarks { limit: Some(20), ..Watermarks::default() }).run(1);
     let own = outcome.check("watermarks").expect("it stands beside the others");
     assert!(own.status == Status::Violated && own.detail.contains("above the limit") && own.step.is_some(), "{own:?}");
 }
 
 #[test]
 fn an_own_check_runs_over_many_seeds_and_one_that_tested_nothing_fails() {
-    assert_eq!(run_seeds_with(&scenario(), 0..6, Watermarks::default).failures, []);
+    assert_eq!(Trial::of(&scenario()).with_check(Watermarks::default).run_seeds(0..6).failures, []);
     let limited = || Watermarks { limit: Some(20), ..Watermarks::default() };
-    let batch = run_seeds_with(&scenario(), 0..6, limited);
+    let batch = Trial::of(&scenario()).with_check(limited).run_seeds(0..6);
     assert_eq!((batch.failed, batch.distinct().len()), (6, 1));
 
     /// Nobody reads in this scenario.
@@ -89,6 +89,6 @@ fn an_own_check_runs_over_many_seeds_and_one_that_tested_nothing_fails() {
         }
     }
 
-    let batch = run_seeds_with(&scenario(), 0..3, Reads::default);
+    let batch = Trial::of(&scenario()).with_check(Reads::default).run_seeds(0..3);
     assert!(batch.failed == 1 && batch.failures.iter().all(|failure| failure.detail.contains("nothing was tested")), "{batch:?}");
 }

@@ -4,9 +4,8 @@
 
 use tribunal::check::Status;
 use tribunal::scenario::{Scenario, embedded};
-use tribunal::sim::host::HostKind;
 use tribunal::time::Duration;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// (what only the readers of this way have in the storm's file; the rule as it was before; the check that finds it)
 const BROKEN: &[(&str, (&str, &str), &str)] = &[
@@ -31,7 +30,7 @@ fn a_rule_broken_for_any_way_to_read_is_found() {
             Scenario::read(&format!("{head}[[consumers]]{reader}[chaos]{tail}"), "readers.toml").expect("it is well formed");
         let broken = storm.with_settings(&[((*rule).to_owned(), (*word).to_owned())]).expect("a rule of old");
         let is_found = |seed: u64| {
-            let outcome = trial::hold(&broken, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false });
+            let outcome = Trial::of(&broken).keep_trace(false).run(seed);
             outcome.checks.iter().any(|result| result.name == *check && result.status == Status::Violated)
         };
         assert!((0..SEEDS).any(is_found), "{rule}={word} is not found by {way}");
@@ -67,7 +66,7 @@ restart-after = "4s"
 "#;
     let scenario = Scenario::read(text, "left.toml").expect("it is well formed");
     for seed in 1..6 {
-        let outcome = trial::hold_with_account(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false });
+        let outcome = Trial::of(&scenario).keep_trace(false).with_account().run(seed);
         let readers = outcome.account.expect("it was kept").readers;
         let longest = readers.first().expect("there is a group").without_reads.length;
         assert!(longest < Duration::from_secs(8), "seed {seed}: {longest:?}");

@@ -3,8 +3,7 @@
 
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// The first record is too large for its topic. The second one was sent before the producer knows it.
 const TOO_LARGE: &str = "name = \"refused-batch\"\nstory = \"A record is too large.\"\nedition = 2\nprofile = \"kafka\"\n\
@@ -20,7 +19,7 @@ fn does_not_hold_up_the_abort() {
     let large = "x".repeat(400);
     let text = format!("{TOO_LARGE}send = [{{ at = \"10s\", value = \"{large}\" }}, {{ at = \"10.0005s\", value = \"small\" }}]\n");
     let scenario = Scenario::read(&text, "refused.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: true });
+    let outcome = Trial::of(&scenario).run(1);
     let events = outcome.trace.expect("it was kept").events;
     let is_aborted = |event: &&Event| {
         matches!(event.fact, Fact::Client(ClientFact::TransactionReturned { call: TransactionCall::Abort, code: None, .. }))

@@ -7,9 +7,8 @@ use tribunal::event::Acks;
 use tribunal::event::{ClientFact, ControllerFact, DiskFault, Event, Fact, FaultFact, NetworkFact, Purpose, RaftFact, WorldFact};
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{self, Outcome, Trial};
 
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const K2: ProcessId = ProcessId::Controller(2);
@@ -22,7 +21,7 @@ fn run(head: &str, body: &str) -> Outcome {
          load = {{ from = \"1s\", until = \"4s\", rate = 50 }}\n{body}"
     );
     let scenario = Scenario::read(&text, "ability.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
-    trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: true })
+    Trial::of(&scenario).run(1)
 }
 
 fn events(outcome: &Outcome) -> &[Event] {

@@ -13,9 +13,8 @@ use tribunal::event::{
 };
 use tribunal::ids::{BrokerId, Offset, ProcessId};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::time::{Duration, Instant, Timestamp};
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 /// What a test's scenario begins with.
 const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
@@ -28,7 +27,7 @@ fn read(body: &str) -> Scenario {
 }
 
 fn run(body: &str) -> Outcome {
-    trial::hold(&read(body), &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: true })
+    Trial::of(&read(body)).run(1)
 }
 
 fn events(outcome: &Outcome) -> &[Event] {

@@ -1,11 +1,10 @@
 //! Every scenario does what it expects.
 
 use tribunal::scenario::{FOUND, Scenario, USE_CASES, stories};
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 fn hold(scenario: &Scenario) -> Outcome {
-    trial::hold(scenario, &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false })
+    Trial::of(scenario).keep_trace(false).run(scenario.seed)
 }
 
 /// `.ci/run` runs them under each of their rules, too.

@@ -9,9 +9,9 @@ use super::KafkaFault;
 use super::clients::sends::{Disorder, Foreign, Stored};
 use super::durability::acked::AckedRecord;
 use crate::check::shared::comparison::IsrComparison;
-use crate::check::shared::quiet::Unsettled;
 use crate::check::shared::ledger::CommitAdvance;
 use crate::check::shared::log_copy::{ComparedRecord, Written};
+use crate::check::shared::quiet::Unsettled;
 use tribunal_model::event::{BatchFacts, GroupId, PartitionFacts, RecoveryFacts, TruncationReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 

@@ -48,10 +48,10 @@ pub use counts::Counts;
 
 pub use group::idle_time::{IdleTime, Rebalancing};
 pub use kafka_fault::KafkaFault;
-pub use shared::run_state::{CommittedRecord, RunState};
 pub use list::CLAIMS;
 pub use own::{OwnCheck, Watched};
 pub use promises::{Begin, Processing, Promises};
+pub use shared::run_state::{CommittedRecord, RunState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim {

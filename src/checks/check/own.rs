@@ -2,7 +2,7 @@
 //!
 //! A check sees each event twice: before and after the shared [`RunState`] has taken it up. What the event changed is the difference.
 //!
-//! Called by: `trial`, for [`run_seeds_with`](https://docs.rs/tribunal) and its like.
+//! Called by: `trial`, for `Trial::with_check`.
 
 use super::checks::Checks;
 use super::{CheckResult, Status};

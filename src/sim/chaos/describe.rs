@@ -7,57 +7,57 @@ use crate::protocol::Request;
 use crate::scenario::{ChaosKind, FaultAction, Target};
 use crate::sim::setup::Setup;
 
-    pub(super) fn describe(setup: &Setup, kind: ChaosKind, action: &FaultAction) -> String {
-        let names = |targets: &[Target]| {
-            let names = targets.iter().map(|target| match target {
-                Target::Process(id) => setup.name(*id),
-                Target::Role(_) => "a role".to_owned(),
-            });
-            names.collect::<Vec<_>>().join(" ")
-        };
-        let name = kind.word();
-        match action {
-            FaultAction::Crash { targets, .. }
-            | FaultAction::ShutDown { targets }
-            | FaultAction::RollingRestart { targets, .. }
-            | FaultAction::Restart { targets }
-            | FaultAction::Pause { targets }
-            | FaultAction::Disk { targets, .. } => format!("{name} {}", names(targets)),
-            FaultAction::LoseFile { target, .. } => format!("{name} {}", names(std::slice::from_ref(target))),
-            FaultAction::Order(command) => format!("{name}{}", describe_order(setup, command)),
-            FaultAction::Cut { from, to, one_way } => {
-                format!("{name} {} {} {}", names(from), if *one_way { "->" } else { "|" }, names(to))
-            }
-            FaultAction::Loss { from, to, ppm, .. } | FaultAction::Duplicate { from, to, ppm, .. } => {
-                format!("{name} {}% {} -> {}", ppm / PERCENT, names(from), names(to))
-            }
-            FaultAction::Delay { from, to, by, .. } => format!("{name} {by} {} -> {}", names(from), names(to)),
-            FaultAction::Jitter { from, to, most, .. } => format!("{name} up to {most} {} -> {}", names(from), names(to)),
-            FaultAction::Flap { from, to, every, .. } => format!("{name} every {every} {} | {}", names(from), names(to)),
-            // No kind of random fault harms answers.
-            FaultAction::Answer(_) => name.to_string(),
-            FaultAction::ClockJump { target, by_us } => {
-                format!("{name} {} by {}ms", names(std::slice::from_ref(target)), by_us / 1_000)
-            }
-            FaultAction::ClockDrift { target, ppm } => format!("{name} {} by {ppm}ppm", names(std::slice::from_ref(target))),
+pub(super) fn describe(setup: &Setup, kind: ChaosKind, action: &FaultAction) -> String {
+    let names = |targets: &[Target]| {
+        let names = targets.iter().map(|target| match target {
+            Target::Process(id) => setup.name(*id),
+            Target::Role(_) => "a role".to_owned(),
+        });
+        names.collect::<Vec<_>>().join(" ")
+    };
+    let name = kind.word();
+    match action {
+        FaultAction::Crash { targets, .. }
+        | FaultAction::ShutDown { targets }
+        | FaultAction::RollingRestart { targets, .. }
+        | FaultAction::Restart { targets }
+        | FaultAction::Pause { targets }
+        | FaultAction::Disk { targets, .. } => format!("{name} {}", names(targets)),
+        FaultAction::LoseFile { target, .. } => format!("{name} {}", names(std::slice::from_ref(target))),
+        FaultAction::Order(command) => format!("{name}{}", describe_order(setup, command)),
+        FaultAction::Cut { from, to, one_way } => {
+            format!("{name} {} {} {}", names(from), if *one_way { "->" } else { "|" }, names(to))
         }
+        FaultAction::Loss { from, to, ppm, .. } | FaultAction::Duplicate { from, to, ppm, .. } => {
+            format!("{name} {}% {} -> {}", ppm / PERCENT, names(from), names(to))
+        }
+        FaultAction::Delay { from, to, by, .. } => format!("{name} {by} {} -> {}", names(from), names(to)),
+        FaultAction::Jitter { from, to, most, .. } => format!("{name} up to {most} {} -> {}", names(from), names(to)),
+        FaultAction::Flap { from, to, every, .. } => format!("{name} every {every} {} | {}", names(from), names(to)),
+        // No kind of random fault harms answers.
+        FaultAction::Answer(_) => name.to_string(),
+        FaultAction::ClockJump { target, by_us } => {
+            format!("{name} {} by {}ms", names(std::slice::from_ref(target)), by_us / 1_000)
+        }
+        FaultAction::ClockDrift { target, ppm } => format!("{name} {} by {ppm}ppm", names(std::slice::from_ref(target))),
     }
+}
 
-    fn describe_order(setup: &Setup, command: &Command) -> String {
-        match command {
-            Command::Ask(Request::AlterPartitionReassignments(request)) => {
-                let moves = request.partitions.iter().map(|moved| {
-                    let target = moved
-                        .replicas
-                        .as_ref()
-                        .map(|replicas| replicas.iter().map(|broker| broker.0.to_string()).collect::<Vec<_>>().join(","));
-                    let partition = format!("{}-{}", moved.partition.topic, moved.partition.partition.0);
-                    target.map_or_else(|| format!(" {partition} back"), |target| format!(" {partition} to {target}"))
-                });
-                moves.collect()
-            }
-            Command::Ask(Request::AddRaftVoter(request)) => format!(" {} joins", setup.name(request.voter.voter)),
-            Command::Ask(Request::RemoveRaftVoter(request)) => format!(" {} leaves", setup.name(request.voter.voter)),
-            _ => String::new(),
+fn describe_order(setup: &Setup, command: &Command) -> String {
+    match command {
+        Command::Ask(Request::AlterPartitionReassignments(request)) => {
+            let moves = request.partitions.iter().map(|moved| {
+                let target = moved
+                    .replicas
+                    .as_ref()
+                    .map(|replicas| replicas.iter().map(|broker| broker.0.to_string()).collect::<Vec<_>>().join(","));
+                let partition = format!("{}-{}", moved.partition.topic, moved.partition.partition.0);
+                target.map_or_else(|| format!(" {partition} back"), |target| format!(" {partition} to {target}"))
+            });
+            moves.collect()
         }
+        Command::Ask(Request::AddRaftVoter(request)) => format!(" {} joins", setup.name(request.voter.voter)),
+        Command::Ask(Request::RemoveRaftVoter(request)) => format!(" {} leaves", setup.name(request.voter.voter)),
+        _ => String::new(),
     }
+}

@@ -148,7 +148,8 @@ impl Draw<'_> {
 
     /// The other ends of the links that a fault strikes: all other processes, or some of them.
     fn draw_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
-        let others = self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index)).collect::<Vec<_>>();
+        let others =
+            self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index)).collect::<Vec<_>>();
         let mask = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let subject = Subject::of(self.bounds.id(victim)).about(kind as u64);
         let drawn = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
@@ -185,7 +186,6 @@ impl Draw<'_> {
         let drawn = self.range(what, 0..=most * 2);
         i64::try_from(drawn).expect("the ranges are small") - i64::try_from(most).expect("the ranges are small")
     }
-
 }
 
 impl FaultAction {

@@ -53,20 +53,20 @@ impl RandomFaults {
     }
 }
 
-    /// The last effect of its next turn that a crashing process still has; 0: it crashes at once.
-    pub(super) fn draw_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
-        let subject = Subject::of(victim);
-        let point = choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 });
-        u32::try_from(point).expect("there are few crash points")
-    }
+/// The last effect of its next turn that a crashing process still has; 0: it crashes at once.
+pub(super) fn draw_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
+    let subject = Subject::of(victim);
+    let point = choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 });
+    u32::try_from(point).expect("there are few crash points")
+}
 
-    /// The same for a scripted crash: 0, unless it is pinned.
-    pub(super) fn pinned_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
-        let subject = Subject::of(victim);
-        let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
-        let pinned = choices.pinned(ChoiceKind::CrashPoint, subject, nth).unwrap_or(0);
-        u32::try_from(pinned.min(CRASH_POINTS)).expect("there are few crash points")
-    }
+/// The same for a scripted crash: 0, unless it is pinned.
+pub(super) fn pinned_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
+    let subject = Subject::of(victim);
+    let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
+    let pinned = choices.pinned(ChoiceKind::CrashPoint, subject, nth).unwrap_or(0);
+    u32::try_from(pinned.min(CRASH_POINTS)).expect("there are few crash points")
+}
 
 impl World {
     /// What random faults may do now.
@@ -185,5 +185,4 @@ impl World {
         self.order(Command::Ask(RemoveRaftVoterRequest { voter: lost }.into()));
         self.order(Command::Ask(AddRaftVoterRequest { voter: self.bounds().key_of(process) }.into()));
     }
-
 }

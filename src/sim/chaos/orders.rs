@@ -60,8 +60,10 @@ impl Draw<'_> {
         let is_voter = |process: &ProcessId| voters.iter().any(|key| key.voter == *process);
         let controllers = self.bounds.setup.controllers.clone();
         // A new voter must have caught up with the log of the leader (KIP-853), so only a controller that follows it is added.
-        let ready =
-            controllers.iter().copied().filter(|process| self.bounds.slots[self.bounds.setup.index_of(*process)].is_in_quorum && !is_voter(process));
+        let ready = controllers
+            .iter()
+            .copied()
+            .filter(|process| self.bounds.slots[self.bounds.setup.index_of(*process)].is_in_quorum && !is_voter(process));
         let joining = ready.map(|process| AddRaftVoterRequest { voter: self.bounds.key_of(process) }.into());
         let mut orders: Vec<Request> = joining.collect();
         // One at a time, and none that the others could not do without: an operator looks at the quorum first.

@@ -11,17 +11,17 @@
 
 use tribunal_model::sorted::SortedMap;
 
-use crate::sim::carry::wants_answer;
-use crate::sim::faults::FaultTask;
-use crate::sim::process::ProcessIndex;
-use crate::sim::roles::Roles;
-use crate::sim::world::World;
 use crate::context::{Effect, Outgoing, Payload, ReplyTo};
 use crate::error::ErrorCode;
 use crate::event::{ConnectionNumber, DropReason, FaultIndex, MessageFacts, NetworkFact};
 use crate::ids::{PartitionIndex, ProcessId, Step};
 use crate::protocol::Request;
 use crate::scenario::{AnswerHarm, AnswerSpec};
+use crate::sim::carry::wants_answer;
+use crate::sim::faults::FaultTask;
+use crate::sim::process::ProcessIndex;
+use crate::sim::roles::Roles;
+use crate::sim::world::World;
 use crate::time::{Duration, Trail};
 
 /// The faults in force, and the calls that they have struck.
@@ -151,7 +151,8 @@ impl AnswerFaults {
     fn end_server(&mut self, server: ProcessIndex, is_over: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
         self.struck.retain(|number, _| !is_over(*number));
         self.calls.retain(|number, _| !is_over(*number));
-        let (unsent, late): (SortedMap<_, _>, _) = std::mem::take(&mut self.late).into_iter().partition(|(_, (from, _))| *from == server);
+        let (unsent, late): (SortedMap<_, _>, _) =
+            std::mem::take(&mut self.late).into_iter().partition(|(_, (from, _))| *from == server);
         self.late = late;
         unsent.into_iter().map(|(_, (_, outgoing))| outgoing).collect()
     }
@@ -175,7 +176,6 @@ impl AnswerFaults {
         }
         harm
     }
-
 }
 
 impl World {

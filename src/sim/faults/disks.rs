@@ -4,17 +4,17 @@
 
 use std::sync::Arc;
 
-use crate::sim::disk::{DiskRule, RuleScope};
-use crate::sim::faults::is_random;
-use crate::sim::process::{ProcessIndex, RandomDiskFault};
-use crate::sim::roles::Roles;
-use crate::sim::world::World;
 use crate::choice::{ChoiceKind, Odds, Subject};
 use crate::context::DiskView;
 use crate::event::{DiskFault, FaultIndex, WorldFact};
 use crate::files::{FileName, FilePath, Folder};
 use crate::ids::TopicPartition;
 use crate::scenario::{FileKind, FileSpec};
+use crate::sim::disk::{DiskRule, RuleScope};
+use crate::sim::faults::is_random;
+use crate::sim::process::{ProcessIndex, RandomDiskFault};
+use crate::sim::roles::Roles;
+use crate::sim::world::World;
 use crate::time::{Duration, Trail};
 
 /// How a disk fails.
@@ -91,29 +91,28 @@ impl World {
             }
         }
     }
-
 }
 
-    fn matches(roles: &Roles, spec: &FileSpec, file: FilePath) -> bool {
-        match spec {
-            FileSpec::Named(name) => file.name == *name,
-            FileSpec::Directory(directory) => file.folder.directory() == *directory,
-            FileSpec::Partition(topic, partition) => is_in(file.folder, roles.partition_named(topic, *partition)),
-            FileSpec::InPartition(topic, partition, kind) => {
-                is_in(file.folder, roles.partition_named(topic, *partition)) && is_of(*kind, file.name)
-            }
+fn matches(roles: &Roles, spec: &FileSpec, file: FilePath) -> bool {
+    match spec {
+        FileSpec::Named(name) => file.name == *name,
+        FileSpec::Directory(directory) => file.folder.directory() == *directory,
+        FileSpec::Partition(topic, partition) => is_in(file.folder, roles.partition_named(topic, *partition)),
+        FileSpec::InPartition(topic, partition, kind) => {
+            is_in(file.folder, roles.partition_named(topic, *partition)) && is_of(*kind, file.name)
         }
     }
+}
 
-    fn rule_scope(roles: &Roles, spec: &FileSpec) -> Option<RuleScope> {
-        match spec {
-            FileSpec::Named(name) => Some(RuleScope::Name(*name)),
-            FileSpec::Directory(directory) => Some(RuleScope::Directory(*directory)),
-            FileSpec::Partition(topic, partition) | FileSpec::InPartition(topic, partition, _) => {
-                roles.partition_named(topic, *partition).map(RuleScope::Segments)
-            }
+fn rule_scope(roles: &Roles, spec: &FileSpec) -> Option<RuleScope> {
+    match spec {
+        FileSpec::Named(name) => Some(RuleScope::Name(*name)),
+        FileSpec::Directory(directory) => Some(RuleScope::Directory(*directory)),
+        FileSpec::Partition(topic, partition) | FileSpec::InPartition(topic, partition, _) => {
+            roles.partition_named(topic, *partition).map(RuleScope::Segments)
         }
     }
+}
 
 fn is_in(folder: Folder, partition: Option<TopicPartition>) -> bool {
     match folder {

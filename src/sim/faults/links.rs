@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
 
-use crate::sim::process::ProcessIndex;
 use crate::event::FaultIndex;
 use crate::scenario::MessageSpec;
+use crate::sim::process::ProcessIndex;
 use crate::time::Duration;
 
 #[derive(Clone, Debug)]

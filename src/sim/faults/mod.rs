@@ -151,7 +151,6 @@ impl Faults {
     fn iter(&self) -> impl Iterator<Item = (&FaultRecord, bool)> {
         self.scripted.iter().map(|record| (record, false)).chain(self.random.iter().map(|record| (record, true)))
     }
-
 }
 
 impl Index<FaultIndex> for Faults {

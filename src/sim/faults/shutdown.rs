@@ -8,13 +8,13 @@
 
 use std::collections::VecDeque;
 
+use crate::event::{FaultFact, FaultIndex, WorldFact};
+use crate::ids::ProcessId;
 use crate::sim::faults::{FaultTask, is_random};
 use crate::sim::process::{Instance, PendingInput, ProcessIndex, Slot, Slots};
 use crate::sim::roles::Roles;
 use crate::sim::setup::Setup;
 use crate::sim::world::World;
-use crate::event::{FaultFact, FaultIndex, WorldFact};
-use crate::ids::ProcessId;
 use crate::time::{Duration, Trail};
 
 /// How often a rolling restart checks whether it can go on.

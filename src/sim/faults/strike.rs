@@ -251,4 +251,3 @@ impl World {
         self.slots[index].pending_crash = Some(PendingCrash { fault, kind, last_effect });
     }
 }
-

@@ -30,7 +30,14 @@ impl Triggers {
     }
 
     /// Counts what a process has done. Returns the faults that have been waiting for it.
-    pub(super) fn observe(&mut self, index: ProcessIndex, process: ProcessId, at: Instant, fact: &Fact, roles: &Roles) -> Vec<WaitingFault> {
+    pub(super) fn observe(
+        &mut self,
+        index: ProcessIndex,
+        process: ProcessId,
+        at: Instant,
+        fact: &Fact,
+        roles: &Roles,
+    ) -> Vec<WaitingFault> {
         // Clients are counted even while no fault waits: one that is injected later counts from the start of the run.
         let done = if let Fact::Client(fact) = fact {
             if self.actions.len() <= index.as_usize() {

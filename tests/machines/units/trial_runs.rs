@@ -2,7 +2,6 @@
 
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::trial::*;
 
 use tribunal::scenario::Mistake;
@@ -93,7 +92,7 @@ fn a_check_of_events_stops_at_the_first_that_it_refuses() {
 
 #[test]
 fn without_events_no_claim_about_them_is_tested() {
-    let outcome = hold(&calm(), &TrialOptions { host: HostKind::Plain, seed: 1, keep_trace: false });
+    let outcome = Trial::of(&calm()).keep_trace(false).run(1);
     assert!(outcome.events().is_empty());
     assert_eq!(outcome.check_events("short", |_| Err("there was an event".to_owned())).status, Status::NotExercised);
 }

@@ -2,9 +2,8 @@
 
 use tribunal::event::{ClientFact, Event, Fact};
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::time::{Duration, Instant};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 /// One run, seen by its clients.
 pub struct Lived {
@@ -23,7 +22,7 @@ pub fn lived(name: &str, seed: u64, settings: &[(&str, &str)]) -> Lived {
     let scenario = Scenario::read(&text, &path).unwrap_or_else(|mistake| panic!("{mistake}"));
     let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
     let scenario = scenario.with_settings(&settings).unwrap_or_else(|mistake| panic!("{name}: {mistake}"));
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: true });
+    let outcome = Trial::of(&scenario).run(seed);
     let events = outcome.trace.expect("it was kept").events;
     let count = |is_meant: fn(&ClientFact) -> bool| clients(&events).filter(|(_, fact)| is_meant(fact)).count();
     let answers: Vec<Instant> =

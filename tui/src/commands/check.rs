@@ -62,7 +62,8 @@ impl CheckTrace {
                 None => "unjudged",
             };
             output::line(&account.to_string())?;
-            output::line(&format!("{judged}: {violated} violated, {} events of {}", trace.events.len(), scenario.name))?;
+            let lost = trial::verdict::lost_records(&account).map(|lost| format!("; {lost}")).unwrap_or_default();
+            output::line(&format!("{judged}: {violated} violated, {} events of {}{lost}", trace.events.len(), scenario.name))?;
         }
         Ok(if met == Some(false) { ExitVerdict::NotMet } else { ExitVerdict::Met })
     }

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
-use tribunal::check::{Account, CheckResult, Status, loss};
+use tribunal::check::{Account, CheckResult, Status};
 use tribunal::event::Acks;
 use tribunal::ids::Step;
 use tribunal::scenario::{LeftOut, ProducerSpec, Scenario, ScenarioKind};
@@ -13,8 +13,7 @@ use tribunal::trace::fold::{self, Folded, Part};
 use tribunal::trace::line::line;
 use tribunal::trace::metrics;
 use tribunal::trace::{PROGRAM, Trace};
-use tribunal::trial::remedy;
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 use tribunal_tui::files;
 
@@ -107,7 +106,7 @@ impl Run {
         let keep_trace = self.trace.is_some() || self.metrics.is_some() || self.history.is_some() || !(self.quiet || self.json);
         let host = available(self.host);
         let started = Stopwatch::start();
-        let outcome = trial::hold_with_account(scenario, &TrialOptions { host, seed, keep_trace });
+        let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_account().run(seed);
         let wall_us = started.elapsed().0;
         if let Some(missed) = outcome.summary.faults.iter().find(|fault| !fault.is_random && fault.effect.was_missed) {
             let help = "a role is resolved at the time of the fault, from the newest committed metadata";
@@ -151,7 +150,7 @@ impl Run {
             for miscount in &outcome.miscounts {
                 output::line(&format!("  ✗ {:<13} {:<24} {miscount}", Status::Violated.word(), "counts"))?;
             }
-            self.print_violations(scenario, outcome, trace)?;
+            self.print_violations(scenario, outcome)?;
             if let Some(account) = &outcome.account {
                 output::line(&format!("\n{account}"))?;
             }
@@ -160,7 +159,7 @@ impl Run {
         for warning in &outcome.warnings {
             output::line(&format!("warning: {warning}"))?;
         }
-        output::line(&closing(scenario, outcome, &under))
+        output::line(&closing(scenario, outcome))
     }
 }
 
@@ -183,8 +182,7 @@ impl Run {
         let mut violated = outcome.checks.iter().filter(|check| check.status == Status::Violated);
         let first = violated.next();
         if let Some(first) = first {
-            let verdict = loss::Verdict::of(&trace.events, first, Some(&again));
-            for line in remedy::confirm(verdict, first, scenario, outcome.seed).to_string().lines() {
+            for line in outcome.verdict_with_command(first, Some(&again)).to_string().lines() {
                 screen.add(need_of(line), Colour::Plain, line);
             }
             let others: Vec<&str> = violated.map(|check| check.name).collect();
@@ -202,7 +200,7 @@ impl Run {
         for warning in outcome.warnings.iter().take(3) {
             screen.add(Need::Reason, Colour::Warning, &format!("warning: {warning}"));
         }
-        let text = closing(scenario, outcome, under);
+        let text = closing(scenario, outcome);
         // The answer comes last, and before it what was measured.
         let (answer, rest) = text.split_once('\n').unwrap_or((&text, ""));
         let (measured, facts) = rest.rsplit_once('\n').unwrap_or(("", rest));
@@ -249,7 +247,7 @@ impl Run {
     }
 
     /// Explains each violated check. A lost record that violates two checks is explained once.
-    fn print_violations(&self, scenario: &Scenario, outcome: &Outcome, trace: &Trace) -> Result<(), Problem> {
+    fn print_violations(&self, scenario: &Scenario, outcome: &Outcome) -> Result<(), Problem> {
         let again = self.options.command(outcome.seed, &scenario.settings);
         let mut explained: Vec<&CheckResult> = Vec::new();
         for violated in outcome.checks.iter().filter(|check| check.status == Status::Violated) {
@@ -259,10 +257,7 @@ impl Run {
                 .find(|earlier| earlier.place.is_some() && (earlier.place, earlier.step) == (violated.place, violated.step));
             match same {
                 Some(earlier) => output::line(&format!("{} is violated by the same record as {}", violated.name, earlier.name))?,
-                None => {
-                    let verdict = loss::Verdict::of(&trace.events, violated, Some(&again));
-                    output::line(&remedy::confirm(verdict, violated, scenario, outcome.seed).to_string())?;
-                }
+                None => output::line(&outcome.verdict_with_command(violated, Some(&again)).to_string())?,
             }
             explained.push(violated);
         }
@@ -350,40 +345,12 @@ fn table(checks: &[CheckResult]) -> String {
     text
 }
 
-fn closing(scenario: &Scenario, outcome: &Outcome, under: &str) -> String {
+fn closing(scenario: &Scenario, outcome: &Outcome) -> String {
     let facts = format!(
         "{} events · {} turns · hash {:016x} · seed {:#x} · version {}",
         outcome.summary.events, outcome.summary.turns, outcome.hash, outcome.seed, PROGRAM
     );
-    let violated = outcome.checks.iter().filter(|check| check.status == Status::Violated);
-    let mut violated: Vec<_> =
-        violated.map(|check| if check.decides { check.name.to_owned() } else { format!("{}, advisory", check.name) }).collect();
-    violated.extend(outcome.miscounts.iter().cloned());
-    let lost = outcome.account.as_ref().map_or(0, Account::lost_records);
-    let shown = match (violated.is_empty(), lost) {
-        (true, 0) => "nothing is violated".to_owned(),
-        // No check is violated, because the settings or the faults of this run void the guarantee.
-        (true, 1) => "1 acknowledged record is lost, which no guarantee covers".to_owned(),
-        (true, lost) => format!("{lost} acknowledged records are lost, which no guarantee covers"),
-        (false, _) => format!("violated: {}", violated.join("; ")),
-    };
-    let is_shown = |check: &CheckResult| check.status == Status::Violated;
-    let expected = scenario.expectation().is_some_and(|expectation| !expectation.violated.is_empty());
-    let judged = match outcome.met {
-        // What is lost is said first: that somebody expects it does not make it good.
-        Some(true) if lost > 0 => {
-            let records =
-                if lost == 1 { "1 acknowledged record is".to_owned() } else { format!("{lost} acknowledged records are") };
-            let whose =
-                if expected { format!("as {}{under} expects", scenario.name) } else { "which no guarantee covers".to_owned() };
-            let others = if outcome.checks.iter().any(is_shown) { format!(" ({shown})") } else { String::new() };
-            format!("{records} lost, {whose}{others}")
-        }
-        Some(true) => format!("met: {}{under} meets its expectations ({shown})", scenario.name),
-        Some(false) => format!("NOT MET: {}{under} does not meet its expectations ({shown})", scenario.name),
-        None => format!("unjudged: the scenario has no expectations for these settings ({shown})"),
-    };
-    let measured = measured(scenario, outcome);
+    let (judged, measured) = (outcome.conclusion(scenario), measured(scenario, outcome));
     let open = outcome.counts.sends.saturating_sub(outcome.counts.acked + outcome.counts.unknown + outcome.counts.failed);
     let open = match open {
         0 => String::new(),

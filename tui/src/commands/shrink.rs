@@ -10,10 +10,9 @@ use clap::Args;
 use tribunal::CLAIMS;
 use tribunal::config::nearest;
 use tribunal::scenario::Scenario;
-use tribunal::sim::host::HostKind;
 use tribunal::time::Duration;
 use tribunal::trial::shrink::{Goal, Size, shrink};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::{self, Trial};
 use tribunal_tui::files::{quoted, replace};
 
 use super::explore::note_interrupts;
@@ -100,7 +99,7 @@ impl Shrink {
             }
             return Ok(Goal::Violated(name.clone()));
         }
-        let outcome = trial::hold(scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false });
+        let outcome = Trial::of(scenario).keep_trace(false).run(seed);
         // An exhibit is expected to fail, and is worth making small as well.
         let violated = outcome.checks.iter().find(|check| check.decides && check.status == tribunal::Status::Violated);
         let first = trial::failures(scenario, &outcome.checks).next().or(violated);

@@ -8,10 +8,9 @@ use tribunal::event::Event;
 use tribunal::ids::Step;
 use tribunal::live::replay::is_session_file;
 use tribunal::scenario::{self, Scenario, ScenarioKind};
-use tribunal::sim::host::HostKind;
 use tribunal::trace::life::{self, RecordId};
 use tribunal::trace::{Names, PROGRAM, Trace, TraceError};
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 use tribunal_tui::files::quoted;
 use tribunal_tui::screen::position::find_step;
 use tribunal_tui::stories::suggestion;
@@ -218,7 +217,7 @@ pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOpt
 
 /// Runs a scenario and keeps its trace.
 pub(crate) fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
-    let mut outcome = trial::hold_with_account(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: true });
+    let mut outcome = Trial::of(&scenario).with_account().run(seed);
     let trace = outcome.trace.take().expect("`keep_trace` is set");
     RecordedRun { trace, scenario, outcome: Some(outcome) }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use clap::Args;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 use super::problem::Problem;
 use super::source::{Changes, find, seeds};
@@ -33,7 +33,7 @@ impl Verify {
             for host in hosts.iter().copied().filter(|host| *host != HostKind::Plain) {
                 if hash(&scenario, host, seed) != expected {
                     output::line(&format!("seed {seed:#x}: hosts plain and {} differ", host.name()))?;
-                    let traces = [HostKind::Plain, host].map(|host| trial::hold(&scenario, &options(host, seed, true)).trace);
+                    let traces = [HostKind::Plain, host].map(|host| Trial::of(&scenario).host(host).run(seed).trace);
                     if let [Some(left), Some(right)] = &traces {
                         diff::print(left, right)?;
                     }
@@ -79,10 +79,6 @@ impl Verify {
     }
 }
 
-fn options(host: HostKind, seed: u64, keep_trace: bool) -> TrialOptions {
-    TrialOptions { host, seed, keep_trace }
-}
-
 fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
-    trial::hold(scenario, &options(host, seed, false)).hash
+    Trial::of(scenario).host(host).keep_trace(false).run(seed).hash
 }

@@ -9,11 +9,10 @@ use tribunal::choice::Luck;
 use tribunal::guide::Guide;
 use tribunal::ids::{ProcessId, Step};
 use tribunal::scenario::{Expectation, Functions, Mistake, RuleBlock, Scenario, embedded};
-use tribunal::sim::host::HostKind;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Trace, TraceError};
 use tribunal::trial::explore::{Plan, explore};
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 use super::answer::StudentAnswer;
 use super::exercise::{Exercise, Goal};
@@ -235,9 +234,7 @@ pub(super) fn judge(
     }
     let mut run = run_of(exercise, goal, answer);
     let mut scenario = Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
-    let hold = |scenario: &Scenario, seed, keep_trace| {
-        trial::hold_with_account(scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace })
-    };
+    let hold = |scenario: &Scenario, seed, keep_trace| Trial::of(scenario).keep_trace(keep_trace).with_account().run(seed);
     let needs_events = !goal.values.is_empty() || !goal.keys_in_order.is_empty() || !goal.orders.is_empty();
     let is_missed = |scenario: &Scenario, seed| found(goal, scenario, &hold(scenario, seed, needs_events)).is_some();
     if goal.seeds == 0 {

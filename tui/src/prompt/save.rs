@@ -3,8 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::{self, Trial};
 
 use super::cluster::PromptCluster;
 use super::error::CommandError;
@@ -22,7 +21,7 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
     let scenario = cluster.scenario()?;
     let wrong = |error: io::Error| CommandError::invalid(format!("{name} cannot be written and is unchanged: {error}"));
     replace(file, &cluster.live.save()).map_err(wrong)?;
-    let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: false });
+    let outcome = Trial::of(&scenario).keep_trace(false).run(scenario.seed);
     let broken: Vec<&str> = trial::failures(&scenario, &outcome.checks).map(|result| result.name).collect();
     // The file is written: an interrupt during the checks must not report a failure.
     cluster.take_interrupt();

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use super::text::NOTICED;
 use super::{Span, TopicAccount, keep_longest};
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::trace::Names;
 use tribunal_model::event::{ControllerFact, ReplicaFact, is_internal};
 use tribunal_model::ids::{TopicId, TopicPartition};

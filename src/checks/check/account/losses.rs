@@ -7,9 +7,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Missing;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::log_copy::{DiskState, LogCopy};
-use super::Missing;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, ControllerFact, CrashKind, Event, Fact, LogFact, TruncationReason, WorldFact};
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};

@@ -25,8 +25,8 @@ mod writes;
 
 use std::collections::BTreeMap;
 
-use crate::check::shared::ledger::Ledger;
 use super::promises::Begin;
+use crate::check::shared::ledger::Ledger;
 use crate::trace::Names;
 use calls::Callers;
 use late::LateWrites;

@@ -6,10 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::Place;
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use super::super::promises::Begin;
 use super::losses::Losses;
 use super::{Missing, ON_ITS_WAY, ReaderAccount, Span, keep_longest};
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::ranges::Ranges;
 use crate::trace::Names;
 use tribunal_model::error::ErrorCode;

@@ -13,8 +13,8 @@
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::{Disorder, stands};
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::{CheckResult, Claim, KafkaFault};
 

@@ -13,8 +13,8 @@
 use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::{CheckResult, Claim, Place};
 use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact};

@@ -10,8 +10,8 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
-use crate::check::shared::liveness::Liveness;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
+use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use tribunal_model::event::Acks;

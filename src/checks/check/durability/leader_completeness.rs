@@ -13,8 +13,8 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::{CheckResult, Claim};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 

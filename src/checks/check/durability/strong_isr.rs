@@ -12,8 +12,8 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::{CheckResult, Claim};
 use tribunal_model::ids::Offset;

@@ -7,10 +7,10 @@ use tribunal_model::sorted::SortedMap;
 
 use bytes::Bytes;
 
-use crate::check::shared::ledger::PartitionLedger;
-use crate::check::shared::log_copy::LogCopy;
 use super::super::{CheckResult, Place};
 use super::removal::{CopyRemoval, DiskHistory, Removal};
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use crate::trace::keys::escaped;
 use tribunal_model::event::{

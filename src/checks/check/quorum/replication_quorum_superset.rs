@@ -16,8 +16,8 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::{CheckResult, Claim};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{BrokerSet, Offset};

@@ -14,9 +14,9 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::promises::Promises;
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::{CheckResult, Claim};
 use tribunal_model::event::{ControllerFact, Event, Fact, PartitionFacts};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Offset, Step};

@@ -9,8 +9,8 @@
 //! Not exercised: no high watermark was advanced.
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::{CheckResult, Claim};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};

@@ -11,8 +11,8 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::log_copy::{LogCopy, Misfit};
 use crate::check::{CheckResult, Claim};
 use tribunal_model::ids::{Offset, ProcessId};

@@ -23,8 +23,8 @@
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::{DiskState, LogCopy};
 use crate::check::{CheckResult, Claim};
 use tribunal_model::event::RecoveryFacts;

@@ -7,12 +7,12 @@
 
 pub(super) mod comparison;
 pub(super) mod digests;
+pub(super) mod ledger;
 pub(super) mod liveness;
+pub(super) mod log_copy;
 pub(super) mod quiet;
 pub(super) mod ranges;
 pub(super) mod run_state;
 pub(super) mod standing;
-mod unsettled;
-pub(super) mod ledger;
-pub(super) mod log_copy;
 pub(super) mod state;
+mod unsettled;

@@ -21,11 +21,11 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
-use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
 use super::super::{CheckResult, Claim, Place};
 use super::stale::Stale;
+use crate::check::shared::ledger::PartitionLedger;
+use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
 use tribunal_model::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};

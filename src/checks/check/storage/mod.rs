@@ -16,9 +16,9 @@ mod shelf;
 mod stale;
 pub(super) mod tombstone_horizon;
 
+use super::promises::Promises;
 use crate::check::shared::ledger::{CommitAdvance, PartitionLedger};
 use crate::check::shared::log_copy::ComparedRecord;
-use super::promises::Promises;
 use chains::Chains;
 use clocks::Clocks;
 use rules::ConfigHistories;

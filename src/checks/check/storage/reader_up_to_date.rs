@@ -19,11 +19,11 @@ use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim};
 use super::chains::Chains;
 use crate::check::change::ObservedChange;
+use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};

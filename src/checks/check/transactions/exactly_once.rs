@@ -14,9 +14,9 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, Place};
+use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 

@@ -10,10 +10,10 @@
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::Ledger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim, KafkaFault};
 use super::CoordinatedIds;
+use crate::check::shared::ledger::Ledger;
 use tribunal_model::event::{Fact, NetworkFact, Purpose, ReplicaFact};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::sorted::SortedMap;

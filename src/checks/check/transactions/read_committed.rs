@@ -5,11 +5,11 @@
 //! Not exercised: no such consumer read a record of a transaction.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
-use crate::check::shared::ledger::PartitionLedger;
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::{CheckResult, Claim};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use super::log::Fate;
+use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 
 #[derive(Clone, Debug, Default)]

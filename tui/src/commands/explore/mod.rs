@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::Args;
 use serde_json::json;
 use tribunal::scenario::Scenario;
-use tribunal::trial::batch::{self, Failure};
+use tribunal::trial::batch::Failure;
 use tribunal::trial::explore::{Plan, Shard};
 use tribunal_tui::files::{quoted, replace};
 
@@ -88,7 +88,7 @@ impl Explore {
             written = written.and_then(|()| stream.add(&of_failure(failure, &repeat)));
         }
         let mut saved = Ok(());
-        let mut batch = batch::hold_rest(&scenario, &plan, &former.done, &mut |batch, last| {
+        let mut batch = tribunal::Trial::of(&scenario).run_plan(&plan, &former.done, &mut |batch, last| {
             bar.show(former.seeds + batch.seeds, former.failed + batch.failed);
             for failure in &last.failures {
                 written = std::mem::replace(&mut written, Ok(())).and_then(|()| stream.add(&of_failure(failure, &repeat)));

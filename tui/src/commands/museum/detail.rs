@@ -2,9 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use tribunal::check::{Status, loss};
+use tribunal::check::Status;
 use tribunal::scenario::Scenario;
-use tribunal::trial::remedy;
 use tribunal_tui::panes::put::wrapped;
 
 use super::super::output;
@@ -124,11 +123,9 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
     let Some(shown) = exhibit.shown.first() else { return Ok(()) };
     let named = &exhibit.scenario.expect.violated;
     let Some(check) = shown.violated().into_iter().find(|check| named.iter().any(|name| name == check.name)) else { return Ok(()) };
-    let Some(trace) = &shown.outcome.trace else { return Ok(()) };
     output::line("\nAs written")?;
     let again = format!("tribunal run {} --seed {:#x}", exhibit.name, shown.outcome.seed);
-    let verdict = loss::Verdict::of(&trace.events, check, Some(&again));
-    for line in remedy::confirm(verdict, check, &exhibit.scenario, shown.outcome.seed).lines() {
+    for line in shown.outcome.verdict_with_command(check, Some(&again)).lines() {
         output::line(&format!("  {line}"))?;
     }
     Ok(())

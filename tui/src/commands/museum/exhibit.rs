@@ -6,9 +6,8 @@ use serde_json::{Value, json};
 use tribunal::check::{CheckResult, Status};
 use tribunal::choice::Luck;
 use tribunal::scenario::{CountSpec, Expectation, Scenario};
-use tribunal::sim::host::HostKind;
 use tribunal::trial::explore::{Plan, explore};
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{self, Outcome, Trial};
 
 use super::super::output;
 use super::super::problem::Problem;
@@ -67,8 +66,7 @@ impl Exhibit {
 
 impl ShownRule {
     fn of(rule: Option<String>, scenario: Scenario, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
-        let options = TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: true };
-        let outcome = trial::hold(&scenario, &options);
+        let outcome = Trial::of(&scenario).run(scenario.seed);
         let many = seeds.map(|seeds| Many::of(&scenario, seeds)).transpose()?;
         Ok(Self { rule, scenario, outcome, many })
     }
@@ -181,7 +179,7 @@ impl Many {
     fn of(scenario: &Scenario, seeds: &Range<u64>) -> Result<Self, Problem> {
         let scenario = scenario.with_luck(Luck::Seeded)?;
         let one = |seed| {
-            let outcome = trial::hold(&scenario, &TrialOptions { host: HostKind::Plain, seed, keep_trace: false });
+            let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
             if outcome.met == Some(true) { None } else { Some(differences(&scenario, &outcome).join("; ")) }
         };
         let mut many = Self { seeds: 0, met: 0, first_unmet: None };

@@ -27,8 +27,7 @@ mod words;
 use tribunal::check::{self, Status};
 use tribunal::ids::{Offset, Step};
 use tribunal::scenario::Mistake;
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, Outcome, TrialOptions};
+use tribunal::trial::{Outcome, Trial};
 
 use super::answer::{StudentAnswer, StudentText};
 use super::exercise::{Exercise, Goal, RustTask};
@@ -158,8 +157,7 @@ fn of_property(
         let seeds = if goal.seeds == 0 { scenario.seed..scenario.seed + 1 } else { first_seed..first_seed + goal.seeds };
         let (mut miss, mut is_judged) = (None, false);
         for seed in seeds {
-            let options = TrialOptions { host: HostKind::Plain, seed, keep_trace: true };
-            let outcome = trial::hold_with_account(&scenario, &options);
+            let outcome = Trial::of(&scenario).with_account().run(seed);
             // With this seed the run is no example of what the goal is about.
             if found(goal, &scenario, &outcome).is_some() {
                 continue;

@@ -6,8 +6,7 @@
 
 use toml::{Table, Value};
 use tribunal::scenario::{Mistake, Scenario};
-use tribunal::sim::host::HostKind;
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 
 use super::{Orders, ShopPiece, joined};
 use crate::learn::answer::StudentText;
@@ -38,8 +37,7 @@ pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, M
         // Nobody can crash who is not there yet.
         scenario = scenario.with_fault(fault).unwrap_or(scenario);
     }
-    let options = TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: true };
-    let outcome = trial::hold(&scenario, &options);
+    let outcome = Trial::of(&scenario).run(scenario.seed);
     Ok(outcome.trace.as_ref().map(Orders::of).unwrap_or_default())
 }
 

@@ -7,9 +7,8 @@ use std::sync::Arc;
 use tribunal::event::{Event, Fact, NetworkFact, WorldFact};
 use tribunal::ids::Step;
 use tribunal::scenario::{self, Scenario};
-use tribunal::sim::host::HostKind;
 use tribunal::trace::{Names, Trace};
-use tribunal::trial::{self, TrialOptions};
+use tribunal::trial::Trial;
 use tribunal_tests::traces;
 
 use super::diagram::{Diagram, DiagramRow, DiagramWindow, ProcessLane, RowContent};
@@ -65,8 +64,7 @@ fn without_colours_and_in_ascii_every_sign_differs() {
 fn the_story_of_a_simulated_run_is_not_buried_under_routine() {
     let (name, toml) = scenario::embedded("06-lost-ack").expect("it is embedded");
     let scenario = Scenario::read(toml, name).expect("it is valid");
-    let options = TrialOptions { host: HostKind::Plain, seed: scenario.seed, keep_trace: true };
-    let trace = trial::hold(&scenario, &options).trace.expect("it is kept");
+    let trace = Trial::of(&scenario).run(scenario.seed).trace.expect("it is kept");
     let mut model = model(trace);
     assert!(model.move_to_text("1.205s"));
     let frame = text(&model, (80, 24));

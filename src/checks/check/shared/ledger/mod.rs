@@ -20,10 +20,10 @@ use tribunal_model::sorted::SortedMap;
 use pace::CommitPace;
 
 use crate::check::Place;
-use crate::check::shared::log_copy::{ComparedRecord, DiskState, LeaderQuorum, LogCopy, end_of, entry_at};
-use crate::check::transactions::log::{CopyTransactions, EndedTransaction};
-use crate::check::shared::ranges::Ranges;
 use crate::check::replicas::epoch_model::EpochModel;
+use crate::check::shared::log_copy::{ComparedRecord, DiskState, LeaderQuorum, LogCopy, end_of, entry_at};
+use crate::check::shared::ranges::Ranges;
+use crate::check::transactions::log::{CopyTransactions, EndedTransaction};
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 

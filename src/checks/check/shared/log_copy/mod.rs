@@ -19,8 +19,8 @@ pub(in crate::check) use entry::{ComparedRecord, end_of, entry_at, key_of};
 
 use remnants::Remnants;
 
-use crate::check::shared::ranges::Ranges;
 use crate::check::replicas::epoch_model::EpochModel;
+use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
 

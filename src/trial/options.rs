@@ -1,0 +1,177 @@
+//! A trial with options: the host, what is kept, a check of the user's, the seeds.
+
+use std::collections::BTreeSet;
+use std::ops::{ControlFlow, Range};
+
+use super::batch::{Batch, has_own_case};
+use super::explore::{Plan, explore};
+use super::{Outcome, judged};
+use crate::check::{Checks, OwnCheck};
+use crate::marks::Marks;
+use crate::scenario::Scenario;
+use crate::sim::host::{HostKind, RunOptions};
+use crate::trace::Recorder;
+
+/// Makes a check of the user's for one run.
+type NewCheck<'a> = Box<dyn Fn() -> Box<dyn OwnCheck + 'a> + Sync + 'a>;
+
+/// A scenario, and how it is to be run. Without options it does what [`run`](super::run) and [`run_seeds`](super::batch::run_seeds) do.
+///
+/// ```
+/// use tribunal::{Duration, Scenario, Trial};
+///
+/// let scenario = Scenario::builder("calm").duration(Duration::from_secs(1)).build()?;
+/// let outcome = Trial::of(&scenario).keep_trace(false).with_account().run(7);
+/// assert!(outcome.trace.is_none() && outcome.account.is_some());
+/// assert_eq!(outcome.hash, tribunal::run(&scenario, 7).hash);
+/// # Ok::<(), tribunal::Mistake>(())
+/// ```
+#[must_use]
+pub struct Trial<'a> {
+    scenario: &'a Scenario,
+    host: HostKind,
+    keeps_trace: bool,
+    keeps_account: bool,
+    new_check: Option<NewCheck<'a>>,
+}
+
+impl<'a> Trial<'a> {
+    pub fn of(scenario: &'a Scenario) -> Self {
+        Self { scenario, host: HostKind::Plain, keeps_trace: true, keeps_account: false, new_check: None }
+    }
+
+    /// What executes the run; every host gives the same one. Default: the plain loop.
+    pub fn host(self, host: HostKind) -> Self {
+        Self { host, ..self }
+    }
+
+    /// Whether the outcome of [`Trial::run`] has the events. Default: it has. Runs of many seeds never keep them.
+    pub fn keep_trace(self, keeps_trace: bool) -> Self {
+        Self { keeps_trace, ..self }
+    }
+
+    /// The outcome has an [`Account`](crate::check::Account) of the results of each client, which costs some time and memory.
+    pub fn with_account(self) -> Self {
+        Self { keeps_account: true, ..self }
+    }
+
+    /// A check of your own, made anew for each run. It judges the run while it goes on, and sees what is committed. Its result is the
+    /// last of [`Outcome::checks`].
+    ///
+    /// ```
+    /// use std::collections::BTreeSet;
+    ///
+    /// use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, RunState, Scenario, Trial};
+    ///
+    /// /// What a group reads is committed: no failure can take it back.
+    /// #[derive(Default)]
+    /// struct ReadsAreSafe {
+    ///     reads: u64,
+    /// }
+    ///
+    /// impl OwnCheck for ReadsAreSafe {
+    ///     fn name(&self) -> &'static str {
+    ///         "reads-are-safe"
+    ///     }
+    ///
+    ///     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
+    ///         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else { return Ok(()) };
+    ///         self.reads += 1;
+    ///         let end = state.committed_end(poll.partition);
+    ///         if poll.position <= end { Ok(()) } else { Err(format!("read up to {}, and only {end} is committed", poll.position)) }
+    ///     }
+    ///
+    ///     fn cases(&self) -> u64 {
+    ///         self.reads
+    ///     }
+    /// }
+    ///
+    /// let scenario = Scenario::builder("orders")
+    ///     .duration(Duration::from_secs(5))
+    ///     .topic("orders", |topic| topic.replication_factor(3))
+    ///     .producer("p1", "orders", |producer| producer.records_per_second(50))
+    ///     .consumer("c1", |consumer| consumer.group("billing").subscribe(["orders"]).config("auto.offset.reset", "earliest"))
+    ///     .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
+    ///     .build()?;
+    /// let batch = Trial::of(&scenario).with_check(ReadsAreSafe::default).run_seeds(0..20);
+    /// assert_eq!(batch.failures, []);
+    /// # Ok::<(), tribunal::Mistake>(())
+    /// ```
+    ///
+    /// If no run had a case for the check, that is a failure as well: it has tested nothing.
+    pub fn with_check<C: OwnCheck + 'a>(self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
+        Self { new_check: Some(Box::new(move || Box::new(new_check()))), ..self }
+    }
+
+    /// Runs one seed and judges it.
+    #[must_use]
+    pub fn run(&self, seed: u64) -> Outcome {
+        let mut own = self.new_check.as_ref().map(|new_check| new_check());
+        self.run_checked(seed, own.as_deref_mut().map(|own| own as &mut dyn OwnCheck))
+    }
+
+    /// The same with a check that the caller has made.
+    pub(crate) fn run_checked(&self, seed: u64, own: Option<&mut dyn OwnCheck>) -> Outcome {
+        let mut recorder = Recorder::new(self.keeps_trace);
+        let checks = self.checks(seed, self.keeps_account);
+        let outcome = judged(self.scenario, &self.options(seed), checks, own, &mut |event, source| recorder.observe(event, source));
+        Outcome {
+            hash: recorder.hash(),
+            trace: self.keeps_trace.then(|| recorder.into_trace()),
+            scenario: self.keeps_trace.then(|| Box::new(self.scenario.clone())),
+            ..outcome
+        }
+    }
+
+    /// Runs every seed of a range on all cores, and adds up the results.
+    #[must_use]
+    pub fn run_seeds(&self, seeds: Range<u64>) -> Batch {
+        self.run_plan(&Plan::of(seeds), &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
+    }
+
+    /// Runs every seed of a plan that is not `done` yet, until `after_each` breaks. It gets the results so far, and those of the last
+    /// run alone.
+    pub fn run_plan(
+        &self,
+        plan: &Plan,
+        done: &BTreeSet<u64>,
+        after_each: &mut dyn FnMut(&Batch, &Batch) -> ControlFlow<()>,
+    ) -> Batch {
+        let (mut batch, mut has_own_cases) = (Batch::default(), false);
+        let one = |seed| (!done.contains(&seed)).then(|| self.run_one_of_many(seed));
+        explore(plan, one, |_, outcome| {
+            let Some(outcome) = outcome else { return ControlFlow::Continue(()) };
+            has_own_cases |= has_own_case(&outcome);
+            let last = Batch::of(self.scenario, &outcome);
+            batch.add(&last);
+            after_each(&batch, &last)
+        });
+        batch.sort();
+        if let Some(new_check) = self.new_check.as_ref().filter(|_| batch.seeds > 0 && !has_own_cases) {
+            batch.add_untested(plan.seeds.start, new_check().name());
+        }
+        batch
+    }
+
+    /// A run with an account and with marks. It has no hash: with many seeds nobody reads that.
+    fn run_one_of_many(&self, seed: u64) -> Outcome {
+        let mut own = self.new_check.as_ref().map(|new_check| new_check());
+        let own = own.as_deref_mut().map(|own| own as &mut dyn OwnCheck);
+        let mut marks = Marks::default();
+        let outcome =
+            judged(self.scenario, &self.options(seed), self.checks(seed, true), own, &mut |event, _| marks.observe(event));
+        Outcome { marks: marks.reached().collect(), ..outcome }
+    }
+
+    fn options(&self, seed: u64) -> RunOptions {
+        RunOptions { host: self.host, ..RunOptions::of(seed) }
+    }
+
+    fn checks(&self, seed: u64, keeps_account: bool) -> Checks {
+        let mut checks = Checks::new(self.scenario.drawn(seed).promises());
+        if keeps_account {
+            checks.keep_account();
+        }
+        checks
+    }
+}
