@@ -1,11 +1,9 @@
 //! Kafka's own definitions of the configuration keys of brokers and topics: types, defaults and valid values.
 //!
 //! The model knows the keys that have an effect. Clients want all of them, with Kafka's types, and Kafka's words for a value that is not
-//! valid. `data/kafka-config/README.md` says where the table is from.
+//! valid. The table is that of [`known`].
 
-use tribunal::config::Owner;
-
-const TABLE: &str = include_str!("../data/kafka-config/4.3.0.tsv");
+use tribunal::config::{Owner, known};
 
 const DOCUMENTATION: &str = include_str!("../data/kafka-config/4.3.0-documentation.tsv");
 
@@ -42,18 +40,16 @@ pub(crate) struct Definition {
 
 /// The keys of an owner by name, without the internal ones, which a broker does not list.
 pub(crate) fn of(owner: Owner) -> impl Iterator<Item = Definition> {
-    TABLE.lines().skip(1).filter_map(move |line| {
-        let mut fields = line.split('\t');
-        let mut next = || fields.next();
-        next().filter(|word| *word == owner.word())?;
-        let (name, kind, default, range) = (next()?, next()?, next()?, next()?);
-        let default = match default {
-            "null" | "required" => None,
-            "\"\"" => Some(""),
-            text => Some(text),
-        };
-        (next() != Some("yes")).then_some(Definition { name, kind, default, range })
-    })
+    known::rows(owner).filter(|row| row.is_defined() && !row.is_internal).map(
+        |known::Row { name, kind, default, range, .. }| {
+            let default = match default {
+                "null" | "required" => None,
+                "\"\"" => Some(""),
+                text => Some(text),
+            };
+            Definition { name, kind, default, range }
+        },
+    )
 }
 
 pub(crate) fn find(owner: Owner, name: &str) -> Option<Definition> {

@@ -3,47 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use tribunal::config::known;
 use tribunal::config::{BrokerConfig, ConsumerConfig, Lookup, Owner, ProducerConfig, Profile, SYNONYMS, TopicConfig};
-
-/// `serve/data/kafka-config/README.md` says how it was made.
-const LINES: &str = include_str!("../../serve/data/kafka-config/4.3.0.tsv");
-
-/// Keys that a scenario may name although Kafka 4.3.0 does not define them, by reason.
-const OTHER_KEYS: &[(&str, Owner, &[&str])] = &[
-    ("a key of the authorizer, which reads the same file", Owner::Broker, &["allow.everyone.if.no.acl.found", "super.users"]),
-    (
-        "gone since 4.0",
-        Owner::Broker,
-        &[
-            "auto.include.jmx.reporter",
-            "controlled.shutdown.max.retries",
-            "controlled.shutdown.retry.backoff.ms",
-            "eligible.leader.replicas.enable",
-            // KRaft never looked at it. It works here as with ZooKeeper.
-            "leader.imbalance.per.broker.percentage",
-            "reserved.broker.max.id",
-        ],
-    ),
-    ("gone since 4.0", Owner::Producer, &["auto.include.jmx.reporter"]),
-    ("gone since 4.0", Owner::Consumer, &["auto.include.jmx.reporter"]),
-    ("of earlier 4.x releases", Owner::Broker, &["group.share.enable", "group.share.max.groups"]),
-    (
-        "set while a broker runs, and so not defined with the keys of its file",
-        Owner::Broker,
-        &[
-            "follower.replication.throttled.rate",
-            "leader.replication.throttled.rate",
-            "replica.alter.log.dirs.io.max.bytes.per.second",
-        ],
-    ),
-    ("new in 4.4", Owner::Topic, &["remote.copy.lag.bytes", "remote.copy.lag.ms"]),
-    (
-        "in no release, and accepted because scenarios may name them",
-        Owner::Broker,
-        &["broker.session.uuid", "controller.quorum.append.linger.max.ms", "log.deletion.max.segments.per.run"],
-    ),
-    ("our own name for the choice that partitioner.class makes with a class", Owner::Producer, &["partitioner"]),
-];
 
 /// Modelled keys with another default than Kafka's, by reason.
 const OTHER_DEFAULTS: &[(&str, Owner, &[&str])] =
@@ -160,13 +121,10 @@ impl Definition {
 
 fn definitions() -> BTreeMap<(Owner, &'static str), Definition> {
     let mut definitions = BTreeMap::new();
-    for line in LINES.lines().skip(1) {
-        let mut fields = line.split('\t');
-        let mut next = || fields.next().expect("a line has five fields");
-        let (word, name) = (next(), next());
-        let definition = Definition { kind: next(), default: next(), range: next() };
-        let owner = Owner::ALL.into_iter().find(|owner| owner.word() == word).expect("the first field names an owner");
-        assert!(definitions.insert((owner, name), definition).is_none(), "{name} of a {word} stands there twice");
+    for owner in Owner::ALL {
+        for known::Row { name, kind, default, range, .. } in known::rows(owner).filter(known::Row::is_defined) {
+            assert!(definitions.insert((owner, name), Definition { kind, default, range }).is_none(), "{name} stands there twice");
+        }
     }
     definitions
 }
@@ -202,25 +160,16 @@ fn as_written_here(owner: Owner, key: &str, value: &str) -> Option<String> {
 }
 
 #[test]
-fn every_key_of_kafkas_is_accepted() {
-    let definitions = definitions();
-    let unknown = definitions.keys().filter(|(owner, name)| matches!(owner.lookup(name), Lookup::Unknown(_)));
-    let unknown: Vec<_> = unknown.map(|(owner, name)| format!("{} {name}", owner.word())).collect();
-    assert!(unknown.is_empty(), "Kafka has these and we do not:\n{}", unknown.join("\n"));
-}
-
-#[test]
-fn every_key_of_ours_is_kafkas_or_listed_with_a_reason() {
-    let definitions = definitions();
-    let mut wrong = Vec::new();
+fn every_key_of_the_table_is_accepted_and_every_key_of_ours_stands_in_it() {
+    assert_eq!(definitions().len(), 623, "Apache Kafka 4.3.0 defines so many");
     for owner in Owner::ALL {
-        for name in owner.names() {
-            if definitions.contains_key(&(owner, name)) == is_listed(OTHER_KEYS, owner, name) {
-                wrong.push(format!("{} {name}", owner.word()));
-            }
+        let in_table: Vec<&str> = known::rows(owner).map(|row| row.name).collect();
+        for name in &in_table {
+            assert!(!matches!(owner.lookup(name), Lookup::Unknown(_)), "{name} of a {} is refused", owner.word());
         }
+        let missing: Vec<&str> = owner.names().filter(|name| !in_table.contains(name)).collect();
+        assert!(missing.is_empty(), "neither Kafka's nor listed with a reason, of a {}: {missing:?}", owner.word());
     }
-    assert!(wrong.is_empty(), "neither Kafka's nor listed, or both:\n{}", wrong.join("\n"));
 }
 
 #[test]

@@ -1,199 +1,71 @@
-//! Kafka's own keys that have no effect here: accepted in a scenario and listed in the verdict as "no effect here".
+//! All keys that a scenario or a client may name, from one table: `kafka-4.3.0.tsv` beside this file. Those that are not modelled (the
+//! structs beside this file) are accepted, and listed in the verdict as "no effect here".
 //!
-//! The lists have every key that Apache Kafka 4.3.0 defines, without what is modelled (the structs beside this file), and a few
-//! of other releases, so that a scenario may name them. Sorted by name.
+//! A row has the key's owner, name, type, default and range, parted by tabs; `yes` behind them marks a key that a broker does not list in
+//! DescribeConfigs (`ConfigKey.internalConfig`). `null` is Kafka's null, `""` an empty text, `required` a key without a default, `-` no
+//! range. A few lines of Java printed the rows from Apache Kafka 4.3.0: every `ConfigKey` of `KafkaConfig.configDef()`,
+//! `LogConfig.configDefCopy()`, `ProducerConfig.configDef()` and `ConsumerConfig.configDef()`, the default through
+//! `ConfigDef.convertToString` (classes without the word `class`), the range as its validator prints itself.
 //!
-//! Invariant: no key stands twice, none is modelled as well: a test in [`super::lookup`] holds it. `tests/machines/kafka_config.rs`
-//! compares the lists with Kafka's definitions.
+//! The rows of the type `undefined` at its end are keys that those four do not define, with the reason in the place of the range.
 
-/// Keys of servers.
-#[rustfmt::skip]
-pub const BROKER: &[&str] = &[
-    "add.partitions.to.txn.retry.backoff.max.ms", "add.partitions.to.txn.retry.backoff.ms", "advertised.listeners",
-    "allow.everyone.if.no.acl.found", "alter.config.policy.class.name", "alter.log.dirs.replication.quota.window.num",
-    "alter.log.dirs.replication.quota.window.size.seconds", "authorizer.class.name", "auto.include.jmx.reporter",
-    "background.threads", "broker.id", "broker.session.uuid", "client.quota.callback.class", "compression.gzip.level",
-    "compression.lz4.level", "compression.type", "compression.zstd.level", "config.providers",
-    "connection.failed.authentication.delay.ms", "connections.max.idle.ms", "connections.max.reauth.ms",
-    "controlled.shutdown.enable", "controlled.shutdown.max.retries", "controlled.shutdown.retry.backoff.ms",
-    "controller.listener.names", "controller.performance.always.log.threshold.ms", "controller.performance.sample.period.ms",
-    "controller.quorum.append.linger.max.ms", "controller.quorum.auto.join.enable", "controller.quorum.bootstrap.servers",
-    "controller.quorum.voters", "controller.quota.window.num", "controller.quota.window.size.seconds", "cordoned.log.dirs",
-    "create.topic.policy.class.name", "delegation.token.expiry.check.interval.ms", "delegation.token.expiry.time.ms",
-    "delegation.token.max.lifetime.ms", "delegation.token.secret.key", "delete.records.purgatory.purge.interval.requests",
-    "delete.topic.enable", "early.start.listeners", "eligible.leader.replicas.enable", "fetch.max.bytes",
-    "fetch.purgatory.purge.interval.requests", "follower.fetch.last.tiered.offset.enable",
-    "group.consumer.max.assignment.interval.ms",
-    "group.consumer.max.heartbeat.interval.ms", "group.consumer.max.session.timeout.ms",
-    "group.consumer.min.assignment.interval.ms", "group.consumer.min.heartbeat.interval.ms",
-    "group.consumer.min.session.timeout.ms", "group.consumer.regex.refresh.interval.ms", "group.coordinator.append.linger.ms",
-    "group.coordinator.background.threads", "group.coordinator.cached.buffer.max.bytes",
-    "group.coordinator.rebalance.protocols", "group.coordinator.threads", "group.share.assignment.interval.ms",
-    "group.share.assignors", "group.share.delivery.count.limit", "group.share.enable", "group.share.heartbeat.interval.ms",
-    "group.share.initialize.retry.interval.ms", "group.share.max.assignment.interval.ms",
-    "group.share.max.delivery.count.limit", "group.share.max.groups", "group.share.max.heartbeat.interval.ms",
-    "group.share.max.partition.max.record.locks", "group.share.max.record.lock.duration.ms",
-    "group.share.max.session.timeout.ms", "group.share.max.share.sessions", "group.share.max.size",
-    "group.share.min.assignment.interval.ms", "group.share.min.delivery.count.limit", "group.share.min.heartbeat.interval.ms",
-    "group.share.min.partition.max.record.locks", "group.share.min.record.lock.duration.ms",
-    "group.share.min.session.timeout.ms", "group.share.partition.max.record.locks", "group.share.persister.class.name",
-    "group.share.record.lock.duration.ms", "group.share.session.timeout.ms", "group.streams.assignment.interval.ms",
-    "group.streams.heartbeat.interval.ms", "group.streams.initial.rebalance.delay.ms",
-    "group.streams.max.assignment.interval.ms", "group.streams.max.heartbeat.interval.ms",
-    "group.streams.max.session.timeout.ms", "group.streams.max.size", "group.streams.max.standby.replicas",
-    "group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms",
-    "group.streams.min.session.timeout.ms", "group.streams.num.standby.replicas", "group.streams.session.timeout.ms",
-    "inter.broker.listener.name", "internal.metadata.delete.delay.millis",
-    "internal.metadata.log.segment.bytes", "internal.metadata.max.batch.size.in.bytes", "kafka.metrics.polling.interval.secs",
-    "kafka.metrics.reporters", "leader.replication.throttled.rate", "listener.security.protocol.map", "listeners", "log.cleaner.io.max.bytes.per.second",
-    "log.cleaner.threads", "log.deletion.max.segments.per.run", "log.dir", "log.dir.failure.timeout.ms",
-    "log.local.retention.bytes", "log.local.retention.ms", "log.preallocate", "log.roll.jitter.hours", "log.roll.jitter.ms",
-    "max.connection.creation.rate", "max.connections", "max.connections.per.ip", "max.connections.per.ip.overrides",
-    "max.incremental.fetch.session.cache.slots", "max.request.partition.size.limit", "metadata.log.dir",
-    "metadata.log.segment.ms", "metadata.max.retention.bytes", "metadata.max.retention.ms",
-    "metric.reporters", "metrics.num.samples", "metrics.recording.level", "metrics.sample.window.ms", "node.id",
-    "num.io.threads", "num.network.threads", "num.recovery.threads.per.data.dir", "num.replica.alter.log.dirs.threads",
-    "num.replica.fetchers", "offsets.load.buffer.size", "offsets.topic.compression.codec", "principal.builder.class",
-    "process.roles", "producer.id.expiration.check.interval.ms",
-    "producer.purgatory.purge.interval.requests", "queued.max.request.bytes", "queued.max.requests", "quota.window.num",
-    "quota.window.size.seconds", "remote.fetch.max.wait.ms", "remote.list.offsets.request.timeout.ms",
-    "remote.log.index.file.cache.total.size.bytes", "remote.log.index.file.cache.ttl.ms",
-    "remote.log.manager.copier.thread.pool.size", "remote.log.manager.copy.max.bytes.per.second",
-    "remote.log.manager.copy.quota.window.num", "remote.log.manager.copy.quota.window.size.seconds",
-    "remote.log.manager.expiration.thread.pool.size", "remote.log.manager.fetch.max.bytes.per.second",
-    "remote.log.manager.fetch.quota.window.num", "remote.log.manager.fetch.quota.window.size.seconds",
-    "remote.log.manager.follower.thread.pool.size", "remote.log.manager.task.interval.ms",
-    "remote.log.manager.task.retry.backoff.max.ms", "remote.log.manager.task.retry.backoff.ms",
-    "remote.log.manager.task.retry.jitter", "remote.log.manager.thread.pool.size",
-    "remote.log.metadata.custom.metadata.max.bytes", "remote.log.metadata.manager.class.name",
-    "remote.log.metadata.manager.class.path", "remote.log.metadata.manager.impl.prefix",
-    "remote.log.metadata.manager.listener.name", "remote.log.reader.max.pending.tasks", "remote.log.reader.threads",
-    "remote.log.storage.manager.class.name", "remote.log.storage.manager.class.path", "remote.log.storage.manager.impl.prefix",
-    "remote.log.storage.system.enable", "replica.alter.log.dirs.io.max.bytes.per.second", "replica.socket.receive.buffer.bytes", "replication.quota.window.num",
-    "replication.quota.window.size.seconds", "reserved.broker.max.id",
-    "sasl.client.callback.handler.class", "sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.kerberos.kinit.cmd",
-    "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.principal.to.local.rules", "sasl.kerberos.service.name",
-    "sasl.kerberos.ticket.renew.jitter", "sasl.kerberos.ticket.renew.window.factor", "sasl.login.callback.handler.class",
-    "sasl.login.class", "sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms", "sasl.login.refresh.buffer.seconds",
-    "sasl.login.refresh.min.period.seconds", "sasl.login.refresh.window.factor", "sasl.login.refresh.window.jitter",
-    "sasl.login.retry.backoff.max.ms", "sasl.login.retry.backoff.ms", "sasl.mechanism.controller.protocol",
-    "sasl.mechanism.inter.broker.protocol", "sasl.oauthbearer.assertion.algorithm", "sasl.oauthbearer.assertion.claim.aud",
-    "sasl.oauthbearer.assertion.claim.exp.seconds", "sasl.oauthbearer.assertion.claim.iss",
-    "sasl.oauthbearer.assertion.claim.jti.include", "sasl.oauthbearer.assertion.claim.nbf.seconds",
-    "sasl.oauthbearer.assertion.claim.sub", "sasl.oauthbearer.assertion.file", "sasl.oauthbearer.assertion.private.key.file",
-    "sasl.oauthbearer.assertion.private.key.passphrase", "sasl.oauthbearer.assertion.template.file",
-    "sasl.oauthbearer.client.credentials.client.id", "sasl.oauthbearer.client.credentials.client.secret",
-    "sasl.oauthbearer.clock.skew.seconds", "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer",
-    "sasl.oauthbearer.jwks.endpoint.refresh.ms", "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
-    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "sasl.oauthbearer.jwks.endpoint.url",
-    "sasl.oauthbearer.jwt.retriever.class", "sasl.oauthbearer.jwt.validator.class", "sasl.oauthbearer.scope",
-    "sasl.oauthbearer.scope.claim.name", "sasl.oauthbearer.sub.claim.name", "sasl.oauthbearer.token.endpoint.url",
-    "sasl.server.callback.handler.class", "sasl.server.max.receive.size", "security.inter.broker.protocol",
-    "security.providers", "server.max.startup.time.ms", "share.coordinator.append.linger.ms",
-    "share.coordinator.cached.buffer.max.bytes", "share.coordinator.cold.partition.snapshot.interval.ms",
-    "share.coordinator.load.buffer.size", "share.coordinator.snapshot.update.records.per.snapshot",
-    "share.coordinator.state.topic.compression.codec", "share.coordinator.state.topic.min.isr",
-    "share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.prune.interval.ms",
-    "share.coordinator.state.topic.replication.factor", "share.coordinator.state.topic.segment.bytes",
-    "share.coordinator.threads", "share.coordinator.write.timeout.ms", "share.fetch.purgatory.purge.interval.requests",
-    "socket.listen.backlog.size",
-    "socket.receive.buffer.bytes", "socket.send.buffer.bytes", "ssl.allow.dn.changes", "ssl.allow.san.changes",
-    "ssl.cipher.suites", "ssl.client.auth", "ssl.enabled.protocols", "ssl.endpoint.identification.algorithm",
-    "ssl.engine.factory.class", "ssl.key.password", "ssl.keymanager.algorithm", "ssl.keystore.certificate.chain",
-    "ssl.keystore.key", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.principal.mapping.rules",
-    "ssl.protocol", "ssl.provider", "ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
-    "ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type", "super.users",
-    "telemetry.max.bytes",
-    "transaction.partition.verification.enable",
-    "transaction.state.log.load.buffer.size",
-    "transaction.two.phase.commit.enable",
-    "unstable.api.versions.enable", "unstable.feature.versions.enable",
-];
+use std::sync::LazyLock;
 
-/// Keys of topics.
-#[rustfmt::skip]
-pub const TOPIC: &[&str] = &[
-    "compression.gzip.level", "compression.lz4.level", "compression.type", "compression.zstd.level",
-    "internal.segment.bytes", "leader.replication.throttled.replicas",
-    "local.retention.bytes", "local.retention.ms", "preallocate", "remote.copy.lag.bytes", "remote.copy.lag.ms",
-    "remote.log.copy.disable", "remote.log.delete.on.disable", "remote.storage.enable", "segment.jitter.ms",
-];
+use super::Owner;
 
-/// Keys of groups without effect here. Source: Kafka's `GroupConfig`.
-#[rustfmt::skip]
-pub const GROUP: &[&str] = &[
-    "consumer.assignor.offload.enable", "share.assignment.interval.ms", "share.assignor.offload.enable", "share.auto.offset.reset",
-    "share.delivery.count.limit", "share.heartbeat.interval.ms", "share.isolation.level", "share.partition.max.record.locks",
-    "share.record.lock.duration.ms", "share.renew.acknowledge.enable", "share.session.timeout.ms",
-    "streams.assignment.interval.ms", "streams.assignor.offload.enable", "streams.heartbeat.interval.ms",
-    "streams.initial.rebalance.delay.ms", "streams.num.standby.replicas", "streams.session.timeout.ms",
-];
+const TABLE: &str = include_str!("kafka-4.3.0.tsv");
 
-/// Keys of producers.
-#[rustfmt::skip]
-pub const PRODUCER: &[&str] = &[
-    "auto.include.jmx.reporter", "bootstrap.servers", "client.dns.lookup", "client.id", "compression.gzip.level",
-    "compression.lz4.level", "compression.type", "compression.zstd.level", "config.providers", "connections.max.idle.ms",
-    "enable.metrics.push", "interceptor.classes", "key.serializer", "metadata.max.idle.ms",
-    "metadata.recovery.rebootstrap.trigger.ms", "metadata.recovery.strategy", "metric.reporters", "metrics.num.samples",
-    "metrics.recording.level", "metrics.sample.window.ms", "partitioner.adaptive.partitioning.enable",
-    "partitioner.availability.timeout.ms", "partitioner.class", "partitioner.ignore.keys", "receive.buffer.bytes",
-    "reconnect.backoff.max.ms", "reconnect.backoff.ms", "sasl.client.callback.handler.class", "sasl.jaas.config",
-    "sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.service.name",
-    "sasl.kerberos.ticket.renew.jitter", "sasl.kerberos.ticket.renew.window.factor", "sasl.login.callback.handler.class",
-    "sasl.login.class", "sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms", "sasl.login.refresh.buffer.seconds",
-    "sasl.login.refresh.min.period.seconds", "sasl.login.refresh.window.factor", "sasl.login.refresh.window.jitter",
-    "sasl.login.retry.backoff.max.ms", "sasl.login.retry.backoff.ms", "sasl.mechanism", "sasl.oauthbearer.assertion.algorithm",
-    "sasl.oauthbearer.assertion.claim.aud", "sasl.oauthbearer.assertion.claim.exp.seconds",
-    "sasl.oauthbearer.assertion.claim.iss", "sasl.oauthbearer.assertion.claim.jti.include",
-    "sasl.oauthbearer.assertion.claim.nbf.seconds", "sasl.oauthbearer.assertion.claim.sub", "sasl.oauthbearer.assertion.file",
-    "sasl.oauthbearer.assertion.private.key.file", "sasl.oauthbearer.assertion.private.key.passphrase",
-    "sasl.oauthbearer.assertion.template.file", "sasl.oauthbearer.client.credentials.client.id",
-    "sasl.oauthbearer.client.credentials.client.secret", "sasl.oauthbearer.clock.skew.seconds",
-    "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.header.urlencode",
-    "sasl.oauthbearer.jwks.endpoint.refresh.ms", "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
-    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "sasl.oauthbearer.jwks.endpoint.url",
-    "sasl.oauthbearer.jwt.retriever.class", "sasl.oauthbearer.jwt.validator.class", "sasl.oauthbearer.scope",
-    "sasl.oauthbearer.scope.claim.name", "sasl.oauthbearer.sub.claim.name", "sasl.oauthbearer.token.endpoint.url",
-    "security.protocol", "security.providers", "send.buffer.bytes",
-    "ssl.cipher.suites", "ssl.enabled.protocols", "ssl.endpoint.identification.algorithm",
-    "ssl.engine.factory.class", "ssl.key.password", "ssl.keymanager.algorithm", "ssl.keystore.certificate.chain",
-    "ssl.keystore.key", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.type", "ssl.protocol", "ssl.provider",
-    "ssl.secure.random.implementation", "ssl.trustmanager.algorithm", "ssl.truststore.certificates", "ssl.truststore.location",
-    "ssl.truststore.password", "ssl.truststore.type", "transaction.two.phase.commit.enable",
-    "value.serializer",
-];
+/// The keys of servers without effect here, sorted by name.
+pub static BROKER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Broker));
+/// Those of topics.
+pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Topic));
+/// Those of producers.
+pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Producer));
+/// Those of consumers.
+pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Consumer));
+/// Those of groups.
+pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_of("group").map(|row| row.name).collect());
 
-/// Keys of consumers.
-#[rustfmt::skip]
-pub const CONSUMER: &[&str] = &[
-    "auto.include.jmx.reporter", "bootstrap.servers", "client.dns.lookup", "client.id", "config.providers",
-    "connections.max.idle.ms", "enable.metrics.push", "exclude.internal.topics", "interceptor.classes",
-    "internal.throw.on.fetch.stable.offset.unsupported", "key.deserializer", "metadata.recovery.rebootstrap.trigger.ms",
-    "metadata.recovery.strategy", "metric.reporters", "metrics.num.samples", "metrics.recording.level",
-    "metrics.sample.window.ms", "receive.buffer.bytes", "reconnect.backoff.max.ms", "reconnect.backoff.ms",
-    "sasl.client.callback.handler.class", "sasl.jaas.config", "sasl.kerberos.kinit.cmd",
-    "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.service.name", "sasl.kerberos.ticket.renew.jitter",
-    "sasl.kerberos.ticket.renew.window.factor", "sasl.login.callback.handler.class", "sasl.login.class",
-    "sasl.login.connect.timeout.ms", "sasl.login.read.timeout.ms", "sasl.login.refresh.buffer.seconds",
-    "sasl.login.refresh.min.period.seconds", "sasl.login.refresh.window.factor", "sasl.login.refresh.window.jitter",
-    "sasl.login.retry.backoff.max.ms", "sasl.login.retry.backoff.ms", "sasl.mechanism", "sasl.oauthbearer.assertion.algorithm",
-    "sasl.oauthbearer.assertion.claim.aud", "sasl.oauthbearer.assertion.claim.exp.seconds",
-    "sasl.oauthbearer.assertion.claim.iss", "sasl.oauthbearer.assertion.claim.jti.include",
-    "sasl.oauthbearer.assertion.claim.nbf.seconds", "sasl.oauthbearer.assertion.claim.sub", "sasl.oauthbearer.assertion.file",
-    "sasl.oauthbearer.assertion.private.key.file", "sasl.oauthbearer.assertion.private.key.passphrase",
-    "sasl.oauthbearer.assertion.template.file", "sasl.oauthbearer.client.credentials.client.id",
-    "sasl.oauthbearer.client.credentials.client.secret", "sasl.oauthbearer.clock.skew.seconds",
-    "sasl.oauthbearer.expected.audience", "sasl.oauthbearer.expected.issuer", "sasl.oauthbearer.header.urlencode",
-    "sasl.oauthbearer.jwks.endpoint.refresh.ms", "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
-    "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "sasl.oauthbearer.jwks.endpoint.url",
-    "sasl.oauthbearer.jwt.retriever.class", "sasl.oauthbearer.jwt.validator.class", "sasl.oauthbearer.scope",
-    "sasl.oauthbearer.scope.claim.name", "sasl.oauthbearer.sub.claim.name", "sasl.oauthbearer.token.endpoint.url",
-    "security.protocol", "security.providers", "send.buffer.bytes", "share.acknowledgement.mode", "share.acquire.mode",
-    "ssl.cipher.suites",
-    "ssl.enabled.protocols", "ssl.endpoint.identification.algorithm", "ssl.engine.factory.class", "ssl.key.password",
-    "ssl.keymanager.algorithm", "ssl.keystore.certificate.chain", "ssl.keystore.key", "ssl.keystore.location",
-    "ssl.keystore.password", "ssl.keystore.type", "ssl.protocol", "ssl.provider", "ssl.secure.random.implementation",
-    "ssl.trustmanager.algorithm", "ssl.truststore.certificates", "ssl.truststore.location", "ssl.truststore.password",
-    "ssl.truststore.type", "value.deserializer",
-];
+/// A key, with the texts of its row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Row {
+    pub name: &'static str,
+    /// The type in lower case: `long`, `list`.
+    pub kind: &'static str,
+    pub default: &'static str,
+    /// The valid values as their validator prints them: `[1,...]`, `[0,...,1]`, `[compact, delete]`, or `-`.
+    pub range: &'static str,
+    /// A broker does not list it.
+    pub is_internal: bool,
+}
+
+impl Row {
+    /// Whether Apache Kafka 4.3.0 defines the key. Only then it has a type, a default and a range.
+    #[must_use]
+    pub fn is_defined(&self) -> bool {
+        self.kind != "undefined"
+    }
+}
+
+/// All keys of an owner, modelled or not.
+pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
+    rows_of(owner.word())
+}
+
+fn rows_of(owner: &'static str) -> impl Iterator<Item = Row> {
+    TABLE.lines().filter_map(move |line| {
+        let mut fields = line.split('\t');
+        fields.next().filter(|word| *word == owner)?;
+        let (name, kind, default, range) = (fields.next()?, fields.next()?, fields.next()?, fields.next()?);
+        Some(Row { name, kind, default, range, is_internal: fields.next() == Some("yes") })
+    })
+}
+
+fn without_effect(owner: Owner) -> Vec<&'static str> {
+    let has_effect = |name: &str| {
+        owner.keys().iter().any(|key| key.name == name) || owner.synonyms().iter().any(|synonym| synonym.server == name)
+    };
+    let mut names: Vec<&str> = rows(owner).map(|row| row.name).filter(|name| !has_effect(name)).collect();
+    names.sort_unstable();
+    names
+}

@@ -115,10 +115,10 @@ impl Owner {
     #[must_use]
     pub fn known(self) -> &'static [&'static str] {
         match self {
-            Self::Broker => known::BROKER,
-            Self::Topic => known::TOPIC,
-            Self::Producer => known::PRODUCER,
-            Self::Consumer => known::CONSUMER,
+            Self::Broker => &known::BROKER,
+            Self::Topic => &known::TOPIC,
+            Self::Producer => &known::PRODUCER,
+            Self::Consumer => &known::CONSUMER,
         }
     }
 
