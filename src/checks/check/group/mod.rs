@@ -25,7 +25,8 @@ pub(super) mod settled;
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-use tribunal_model::event::{AssignmentFacts, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
+use crate::trace::view::GroupView;
+use tribunal_model::event::{Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 
 /// Every group, and every consumer that is or was in one.
@@ -42,17 +43,15 @@ pub(super) struct ObservedGroups {
     offsets_partitions: u32,
 }
 
-/// A group as its coordinator sees it.
+/// A group as its coordinator sees it: the view that the screen shows, and what only checks ask of it.
 #[derive(Clone, Debug)]
 pub(super) struct ObservedGroup {
-    pub(super) kind: GroupKind,
-    pub(super) state: GroupState,
-    pub(super) members: SortedSet<MemberId>,
+    view: GroupView,
     /// The generation or epoch of the latest assignment.
     planned: i32,
-    /// The owners by the latest assignment.
+    /// The view's members by the partitions of the latest assignment.
     plan: SortedMap<TopicPartition, MemberId>,
-    /// The owners by the members' own progress (KIP-848).
+    /// The view's members by the partitions that they have reached (KIP-848).
     reached: SortedMap<TopicPartition, MemberId>,
     /// Since the latest assignment a static member has come back, and the group stayed Stable.
     is_static_back: bool,
@@ -76,22 +75,24 @@ pub(super) struct ObservedConsumer {
     pub(super) owned: SortedSet<TopicPartition>,
 }
 
-impl Default for ObservedGroup {
-    fn default() -> Self {
-        Self {
-            kind: GroupKind::Classic,
-            state: GroupState::Empty,
-            members: SortedSet::new(),
-            planned: 0,
-            plan: SortedMap::new(),
-            reached: SortedMap::new(),
-            is_static_back: false,
-            changed_at: Step(0),
-        }
-    }
-}
-
 impl ObservedGroup {
+    fn new(group: &GroupId) -> Self {
+        let (plan, reached) = (SortedMap::new(), SortedMap::new());
+        Self { view: GroupView::new(group.clone()), planned: 0, plan, reached, is_static_back: false, changed_at: Step(0) }
+    }
+
+    pub(super) fn kind(&self) -> GroupKind {
+        self.view.kind.unwrap_or(GroupKind::Classic)
+    }
+
+    pub(super) fn state(&self) -> GroupState {
+        self.view.state.unwrap_or(GroupState::Empty)
+    }
+
+    pub(super) fn has_member(&self, member: &MemberId) -> bool {
+        self.view.member(member).is_some()
+    }
+
     /// Whether the latest assignment has an owner for a partition.
     pub(super) fn plans(&self, partition: TopicPartition) -> bool {
         self.plan.contains_key(&partition)
@@ -100,12 +101,12 @@ impl ObservedGroup {
     /// Whether a partition was taken from its owner by the first half of a cooperative assignment, and the second half never came: a
     /// static member that returns to a Stable group gets its last assignment, without a rebalance.
     pub(super) fn is_half_assigned(&self, partition: TopicPartition) -> bool {
-        self.kind == GroupKind::Classic && self.is_static_back && !self.plans(partition)
+        self.kind() == GroupKind::Classic && self.is_static_back && !self.plans(partition)
     }
 
     /// The owner of a partition as the coordinator sees it: by the assignment, or by what the members have reached.
     pub(super) fn owner(&self, partition: TopicPartition) -> Option<&MemberId> {
-        match self.kind {
+        match self.kind() {
             // A classic assignment takes effect as a whole. With KIP-848 it is a target, and a partition changes hands when its old
             // owner has revoked it.
             GroupKind::Classic => self.plan.get(&partition),
@@ -113,24 +114,35 @@ impl ObservedGroup {
         }
     }
 
-    fn decide(&mut self, assignment: &AssignmentFacts) {
-        self.plan.clear();
-        self.planned = assignment.epoch;
-        self.is_static_back = false;
-        for (member, partitions) in &assignment.members {
-            self.plan.extend(partitions.iter().map(|partition| (*partition, member.clone())));
+    fn apply(&mut self, event: &Event, fact: &GroupFact) {
+        self.view.apply(event.process, event.at, fact);
+        match fact {
+            GroupFact::AssignmentDecided { assignment, .. } | GroupFact::GroupLoaded { members: assignment, .. } => {
+                (self.planned, self.is_static_back) = (assignment.epoch, false);
+                self.index(|_| true);
+            }
+            GroupFact::MemberLeft { member, .. } | GroupFact::MemberReconciled { member, .. } => {
+                self.index(|other| other == member)
+            }
+            GroupFact::GroupProtocolChanged { .. } => {}
+            GroupFact::MemberJoined { member, .. } => {
+                self.is_static_back |= member.instance.is_some() && self.state() == GroupState::Stable;
+                return;
+            }
+            _ => return,
         }
+        self.changed_at = event.step;
     }
 
-    fn reach(&mut self, member: &MemberId, owned: &[TopicPartition]) {
-        self.reached.retain(|_, owner| owner != member);
-        self.reached.extend(owned.iter().map(|partition| (*partition, member.clone())));
-    }
-
-    fn leave(&mut self, member: &MemberId) {
-        self.members.remove(member);
-        self.plan.retain(|_, owner| owner != member);
-        self.reached.retain(|_, owner| owner != member);
+    /// Looks the partitions of the members that have changed up in the view again.
+    fn index(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
+        self.plan.retain(|_, owner| !has_changed(owner));
+        self.reached.retain(|_, owner| !has_changed(owner));
+        for known in self.view.members.iter().filter(|known| has_changed(&known.member)) {
+            let owned = |partition: &TopicPartition| (*partition, known.member.clone());
+            self.plan.extend(known.target.iter().map(owned));
+            self.reached.extend(known.reconciled.iter().flat_map(|(_, partitions)| partitions.iter()).map(owned));
+        }
     }
 }
 
@@ -170,57 +182,28 @@ impl ObservedGroups {
         newest.is_none_or(|(_, coordinator)| *coordinator == process)
     }
 
-    /// Applies a fact of a coordinator.
-    pub(super) fn apply(&mut self, process: ProcessId, step: Step, fact: &GroupFact) {
-        if fact.group().is_some_and(|group| !self.is_coordinator(process, group)) {
-            return;
-        }
+    /// Applies a fact of a coordinator, which is that of `event`.
+    pub(super) fn apply(&mut self, event: &Event, fact: &GroupFact) {
+        let Some(group) = fact.group().filter(|group| self.is_coordinator(event.process, group)) else { return };
         match fact {
-            GroupFact::MemberLeft { group, .. }
-            | GroupFact::AssignmentDecided { group, .. }
-            | GroupFact::MemberReconciled { group, .. }
-            | GroupFact::GroupProtocolChanged { group, .. } => self.group_mut(group).changed_at = step,
-            _ => {}
-        }
-        match fact {
-            GroupFact::GroupStateChanged { group, kind, state, .. } => {
-                let known = self.group_mut(group);
-                (known.kind, known.state) = (*kind, *state);
-            }
-            GroupFact::MemberJoined { group, member } => {
-                if member.instance.is_some() {
-                    self.statics.insert(member.member.clone());
-                }
-                let known = self.group_mut(group);
-                known.is_static_back |= member.instance.is_some() && known.state == GroupState::Stable;
-                known.members.insert(member.member.clone());
-            }
-            GroupFact::MemberLeft { group, member, .. } => self.group_mut(group).leave(member),
-            GroupFact::AssignmentDecided { group, assignment } => self.group_mut(group).decide(assignment),
-            GroupFact::MemberReconciled { group, member, owned, .. } => self.group_mut(group).reach(member, owned),
-            GroupFact::GroupProtocolChanged { group, to } => self.group_mut(group).kind = *to,
-            GroupFact::GroupDeleted { group } => {
+            GroupFact::GroupDeleted { .. } => {
                 self.groups.remove(group);
+                return;
             }
-            GroupFact::GroupLoaded { group, kind, state, members } => {
-                let known = self.group_mut(group);
-                *known = ObservedGroup {
-                    kind: *kind,
-                    state: *state,
-                    planned: members.epoch,
-                    changed_at: step,
-                    ..ObservedGroup::default()
-                };
-                known.members.extend(members.members.iter().map(|(member, _)| member.clone()));
-                for (member, owned) in &members.members {
-                    match kind {
-                        GroupKind::Classic => known.plan.extend(owned.iter().map(|partition| (*partition, member.clone()))),
-                        GroupKind::Consumer => known.reach(member, owned),
-                    }
-                }
+            GroupFact::MemberJoined { member, .. } if member.instance.is_some() => {
+                self.statics.insert(member.member.clone());
             }
-            _ => {}
+            GroupFact::GroupStateChanged { .. }
+            | GroupFact::MemberJoined { .. }
+            | GroupFact::MemberLeft { .. }
+            | GroupFact::AssignmentDecided { .. }
+            | GroupFact::MemberReconciled { .. }
+            | GroupFact::GroupProtocolChanged { .. }
+            | GroupFact::GroupLoaded { .. } => {}
+            // Offsets and refusals make no group: a consumer may commit without ever having members.
+            _ => return,
         }
+        self.groups.entry(group.clone()).or_insert_with(|| ObservedGroup::new(group)).apply(event, fact);
     }
 
     pub(super) fn subscribe(&mut self, process: ProcessId, group: &GroupId, topics: &Arc<Vec<String>>) {
@@ -274,8 +257,7 @@ impl ObservedGroups {
     /// Whether a consumer is a member of this group for the coordinator, with its present id.
     pub(super) fn is_member(&self, process: ProcessId, group: &GroupId) -> bool {
         let consumer = self.consumers.get(&process).filter(|consumer| consumer.group == *group);
-        let members = self.groups.get(group).map(|known| &known.members);
-        consumer.zip(members).is_some_and(|(consumer, members)| members.contains(&consumer.member))
+        consumer.zip(self.groups.get(group)).is_some_and(|(consumer, known)| known.has_member(&consumer.member))
     }
 
     /// Whether a live consumer has this member id.
@@ -285,16 +267,16 @@ impl ObservedGroups {
 
     /// A subscribed consumer whose application polls and that is not a member for the coordinator.
     pub(super) fn outsider(&self, group: &GroupId) -> Option<ProcessId> {
-        let members = &self.groups.get(group)?.members;
+        let known = self.groups.get(group)?;
         let is_out =
-            |consumer: &ObservedConsumer| !consumer.topics.is_empty() && !consumer.is_silent && !members.contains(&consumer.member);
+            |consumer: &ObservedConsumer| !consumer.topics.is_empty() && !consumer.is_silent && !known.has_member(&consumer.member);
         self.consumers_of(group).find(|(_, consumer)| is_out(consumer)).map(|(process, _)| process)
     }
 
     /// Another live consumer of the same group that is still a member for the coordinator and has this partition.
     pub(super) fn rival(&self, process: ProcessId, group: &GroupId, partition: TopicPartition) -> Option<ProcessId> {
         let known = self.groups.get(group)?;
-        let is_member = |other: &ObservedConsumer| known.members.contains(&other.member) && !self.has_missed_a_round(known, other);
+        let is_member = |other: &ObservedConsumer| known.has_member(&other.member) && !self.has_missed_a_round(known, other);
         let mut others = self.consumers_of(group).filter(|(other, _)| *other != process);
         others.find(|(_, other)| other.owned.contains(&partition) && is_member(other)).map(|(other, _)| other)
     }
@@ -302,10 +284,6 @@ impl ObservedGroups {
     /// Whether a static classic member keeps its membership though it missed the last rebalance (KIP-345): its partitions of the
     /// one before may have other owners now.
     fn has_missed_a_round(&self, group: &ObservedGroup, consumer: &ObservedConsumer) -> bool {
-        group.kind == GroupKind::Classic && consumer.epoch < group.planned && self.statics.contains(&consumer.member)
-    }
-
-    fn group_mut(&mut self, group: &GroupId) -> &mut ObservedGroup {
-        self.groups.entry(group.clone()).or_default()
+        group.kind() == GroupKind::Classic && consumer.epoch < group.planned && self.statics.contains(&consumer.member)
     }
 }

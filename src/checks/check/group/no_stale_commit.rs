@@ -35,7 +35,7 @@ impl NoStaleCommit {
                 let name = if member.is_empty() { "a consumer without membership" } else { member.as_str() };
                 format!("{name} committed {offset} of {what} for {group}, but {owner} owns the partition")
             }
-            Some(_) | None if !member.is_empty() && !known.members.contains(member) => {
+            Some(_) | None if !member.is_empty() && !known.has_member(member) => {
                 format!("{member} committed {offset} of {what} for {group}, but is not a member")
             }
             // Without a member id: a tool, or a consumer that assigns partitions to itself. They commit while no member owns any.

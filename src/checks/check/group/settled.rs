@@ -34,8 +34,8 @@ fn group_unsettled(
     partitions: &SortedSet<TopicPartition>,
     names: &Names,
 ) -> Option<(Option<TopicPartition>, String)> {
-    if group.state != GroupState::Stable {
-        return Some((None, format!("it has live consumers, but its state is {:?}", group.state)));
+    if group.state() != GroupState::Stable {
+        return Some((None, format!("it has live consumers, but its state is {:?}", group.state())));
     }
     if let Some(outsider) = groups.outsider(id) {
         return Some((None, format!("{} is up, but not a member", names.process(outsider))));

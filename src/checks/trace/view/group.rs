@@ -95,7 +95,7 @@ pub struct Commit {
 }
 
 impl GroupView {
-    pub(super) fn new(group: GroupId) -> Self {
+    pub(crate) fn new(group: GroupId) -> Self {
         Self {
             group,
             coordinator: None,
@@ -117,7 +117,7 @@ impl GroupView {
     /// A member for the coordinator.
     #[must_use]
     pub fn member(&self, member: &MemberId) -> Option<&MemberView> {
-        self.members.iter().find(|known| known.member == *member)
+        self.members.get(self.members.binary_search_by(|known| known.member.cmp(member)).ok()?)
     }
 
     /// A consumer.

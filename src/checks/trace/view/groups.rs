@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::View;
 use super::group::{Commit, ConsumerView, GroupView, Holding, MemberView};
-use tribunal_model::event::{AssignmentFacts, ClientFact, GroupFact, GroupId, GroupState, offsets_partition};
+use tribunal_model::event::{AssignmentFacts, ClientFact, GroupFact, GroupId, GroupKind, GroupState, offsets_partition};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
+use tribunal_model::time::Instant;
 
 impl View {
     pub(super) fn apply_group(&mut self, broker: ProcessId, fact: &GroupFact) {
@@ -39,40 +40,7 @@ impl View {
     fn decide(&mut self, broker: ProcessId, fact: &GroupFact) {
         let Some(id) = fact.group() else { return };
         let at = self.at;
-        let group = self.group_mut(id);
-        (group.coordinator, group.is_loading) = (Some(broker), false);
-        match fact {
-            GroupFact::GroupStateChanged { kind, state, epoch, .. } => {
-                (group.kind, group.state, group.since) = (Some(*kind), Some(*state), at);
-                group.reach(*epoch, at);
-            }
-            GroupFact::MemberJoined { member, .. } => {
-                let known = group.member_mut(&member.member);
-                (known.client, known.instance) = (Some(Arc::clone(&member.client)), member.instance.clone());
-            }
-            GroupFact::MemberLeft { member, .. } => group.members.retain(|known| known.member != *member),
-            GroupFact::AssignmentDecided { assignment, .. } => {
-                group.plan(assignment);
-                group.reach(assignment.epoch, at);
-            }
-            GroupFact::MemberReconciled { member, epoch, owned, .. } => {
-                group.member_mut(member).reconciled = Some((*epoch, Arc::clone(owned)));
-            }
-            GroupFact::CommitRefused { .. } => group.commits_refused = group.commits_refused.saturating_add(1),
-            GroupFact::MemberFenced { .. } => group.fenced = group.fenced.saturating_add(1),
-            GroupFact::GroupDeleted { .. } => {
-                (group.state, group.since) = (Some(GroupState::Dead), at);
-                group.members.clear();
-            }
-            GroupFact::GroupProtocolChanged { to, .. } => group.kind = Some(*to),
-            GroupFact::GroupLoaded { kind, state, members, .. } => {
-                (group.kind, group.state, group.since) = (Some(*kind), Some(*state), at);
-                group.members.clear();
-                group.plan(members);
-                group.reach(members.epoch, at);
-            }
-            _ => {}
-        }
+        self.group_mut(id).apply(broker, at, fact);
     }
 
     /// A consumer's fact about its group.
@@ -200,6 +168,49 @@ impl View {
 }
 
 impl GroupView {
+    /// Applies a coordinator's fact about this group. The screen and the checks both know a group's state and members from here.
+    pub(crate) fn apply(&mut self, broker: ProcessId, at: Instant, fact: &GroupFact) {
+        (self.coordinator, self.is_loading) = (Some(broker), false);
+        match fact {
+            GroupFact::GroupStateChanged { kind, state, epoch, .. } => {
+                (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
+                self.reach(*epoch, at);
+            }
+            GroupFact::MemberJoined { member, .. } => {
+                let known = self.member_mut(&member.member);
+                (known.client, known.instance) = (Some(Arc::clone(&member.client)), member.instance.clone());
+            }
+            GroupFact::MemberLeft { member, .. } => self.members.retain(|known| known.member != *member),
+            GroupFact::AssignmentDecided { assignment, .. } => {
+                self.plan(assignment);
+                self.reach(assignment.epoch, at);
+            }
+            GroupFact::MemberReconciled { member, epoch, owned, .. } => {
+                self.member_mut(member).reconciled = Some((*epoch, Arc::clone(owned)));
+            }
+            GroupFact::CommitRefused { .. } => self.commits_refused = self.commits_refused.saturating_add(1),
+            GroupFact::MemberFenced { .. } => self.fenced = self.fenced.saturating_add(1),
+            GroupFact::GroupDeleted { .. } => {
+                (self.state, self.since) = (Some(GroupState::Dead), at);
+                self.members.clear();
+            }
+            GroupFact::GroupProtocolChanged { to, .. } => self.kind = Some(*to),
+            GroupFact::GroupLoaded { kind, state, members, .. } => {
+                (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
+                self.members.clear();
+                self.plan(members);
+                // With KIP-848 the log has the partitions that each member has reached.
+                if *kind == GroupKind::Consumer {
+                    for (member, owned) in &members.members {
+                        self.member_mut(member).reconciled = Some((members.epoch, Arc::new(owned.clone())));
+                    }
+                }
+                self.reach(members.epoch, at);
+            }
+            _ => {}
+        }
+    }
+
     /// Applies an assignment.
     fn plan(&mut self, plan: &AssignmentFacts) {
         self.assignor = Arc::new(plan.assignor.clone());

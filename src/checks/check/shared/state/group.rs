@@ -15,7 +15,7 @@ impl SharedState {
         if let Some(group) = self.quiet.unexpected(&self.groups, fact) {
             checks.notify(self, ObservedChange::AssignmentChanged { group });
         }
-        self.groups.apply(event.process, event.step, fact);
+        self.groups.apply(event, fact);
         if let GroupFact::AssignmentDecided { group, assignment } = fact {
             self.idle_times.plan(group, assignment);
         }

@@ -98,7 +98,7 @@ impl SharedState {
     /// topic's id, and the members know them by its name.
     pub(in crate::check) fn owners_by_name(&self, now: Instant, group: &GroupId, partition: TopicPartition) -> Option<KafkaFault> {
         let is_new = self.made_again.get(&partition.topic).is_some_and(|since| now.since(*since) < BY_NAME);
-        let has_targets = self.groups.group(group).is_some_and(|group| group.kind == GroupKind::Consumer);
+        let has_targets = self.groups.group(group).is_some_and(|group| group.kind() == GroupKind::Consumer);
         (is_new && has_targets).then_some(KafkaFault::TwoOwners)
     }
 
