@@ -224,7 +224,8 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
         (Method::Get, path, _) if path.strip_prefix('/').is_some_and(|path| path.starts_with(BOOK)) => {
             let path = path.get(BOOK.len() + 1..).unwrap_or_default();
             let beside = site::Beside { page: Some("../"), script: Some("/book/stay.js") };
-            match site::files(beside).find(|file| file.path == path) {
+            match site::file(path, beside) {
+                Some(found) if path.ends_with(".js") => file("text/javascript", &found.text),
                 Some(found) if path.ends_with(".css") => file("text/css", &found.text),
                 Some(found) if path.ends_with(".svg") => picture(&found.text),
                 Some(found) => file("text/html", &found.text),

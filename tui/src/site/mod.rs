@@ -1,7 +1,7 @@
 //! The book as web pages that need no network: `tribunal book --open`.
 //!
 //! The pages are rendered from the Markdown that is built into the library, so every installed program has the book of its own version.
-//! mdBook renders the same pages for a web site, with search; addresses and anchors are equal in both.
+//! mdBook renders the same pages; addresses and anchors are equal in both. A page that has moved leaves a file that leads to the new one.
 //!
 //! What a reader may want to guess first stands behind a line to open: the rest of the chapter, from the heading after "Predict first" on.
 //!
@@ -10,11 +10,12 @@
 //! Called by: `commands/book`, `commands/open`.
 
 mod blocks;
+mod search;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Options, Parser, Tag, TagEnd, TextMergeStream, html};
-use tribunal::book::{Entry, PAGES, PICTURES, contents};
+use tribunal::book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
 use tribunal::scenario::embedded;
 
 use crate::page::link::FrameLink;
@@ -26,6 +27,8 @@ fn data_address(svg: &str) -> String {
 
 /// The first page, which a web server shows for the folder.
 const INDEX: &str = "index.html";
+const STYLE: &str = "book.css";
+const SCRIPT: &str = "book.js";
 
 /// A file of the site.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,14 +49,38 @@ pub struct Beside<'a> {
 
 /// All files of the book.
 pub fn files(beside: Beside<'_>) -> impl Iterator<Item = File> {
-    let style = File { path: "book.css".to_owned(), text: include_str!("book.css").to_owned() };
-    let pages = PAGES.iter().map(move |(name, markdown)| File { path: path_of(name), text: page(name, markdown, beside) });
-    let (first, _) = PAGES.first().expect("the book has pages");
-    let index = format!(
-        "<!doctype html><meta http-equiv=\"refresh\" content=\"0; url={0}\"><a href=\"{0}\">The book</a>\n",
-        path_of(first)
-    );
-    [style, File { path: INDEX.to_owned(), text: index }].into_iter().chain(pages)
+    let others = [STYLE, SCRIPT, search::FILE, INDEX].map(str::to_owned);
+    let pages = PAGES.iter().map(|(name, _)| *name).chain(moved().map(|page| page.old)).map(path_of);
+    others.into_iter().chain(pages).filter_map(move |path| file(&path, beside))
+}
+
+/// One file of the book. A page runs the stories that it shows, so a server makes only the one that is asked for.
+#[must_use]
+pub fn file(path: &str, beside: Beside<'_>) -> Option<File> {
+    let path = if path.is_empty() { INDEX } else { path };
+    let text = match path {
+        STYLE => include_str!("book.css").to_owned(),
+        SCRIPT => include_str!("../../page/book.js").to_owned(),
+        search::FILE => search::index(),
+        INDEX => redirect(MovedPage { old: "index", new: PAGES.first()?.0, anchor: None }),
+        _ => match PAGES.iter().find(|(name, _)| path_of(name) == path) {
+            Some((name, markdown)) => page(name, markdown, beside),
+            None => redirect(moved().find(|page| path_of(page.old) == path)?),
+        },
+    };
+    Some(File { path: path.to_owned(), text })
+}
+
+/// A page that leads on to another one. The script takes the anchor of the old address along, which a refresh drops.
+fn redirect(moved: MovedPage) -> String {
+    let root = "../".repeat(moved.old.matches('/').count());
+    let anchor = moved.anchor.map(|anchor| format!("#{anchor}")).unwrap_or_default();
+    let target = format!("{root}{}{anchor}", path_of(moved.new));
+    format!(
+        "<!doctype html>\n<meta charset=\"utf-8\">\n<meta http-equiv=\"refresh\" content=\"0; url={target}\">\n<title>{title}</title>\n\
+        <a id=\"moved\" href=\"{target}\">{title}</a>\n<script src=\"{root}{SCRIPT}\"></script>\n",
+        title = escaped(title_of(moved.new)),
+    )
 }
 
 /// The file of a page with this name, as in [`PAGES`].
@@ -74,9 +101,11 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
-        <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}book.css\">\n{script}</head>\n<body>\n\
-        <main>\n<a class=\"menu\" href=\"#chapters\">Chapters</a>\n{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
+        <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
+        <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
+        <main>\n<a class=\"menu\" href=\"#chapters\">Chapters</a>\n{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
         title = escaped(title),
+        form = search::FORM,
         contents = table_of_contents(name, &root),
         neighbours = neighbours(name, &root),
     )
@@ -303,6 +332,22 @@ mod tests {
             }
         }
         assert!(links > 1_000, "the pages have a table of contents each: {links} links");
+    }
+
+    #[test]
+    fn an_old_name_leads_to_the_page_that_has_its_text() {
+        let moved_page = redirect(MovedPage { old: "museum/old", new: "06-lost-ack", anchor: Some("why") });
+        assert!(moved_page.contains("url=../06-lost-ack.html#why\""), "{moved_page}");
+        let table = include_str!("../../../book/src/moved.tsv");
+        assert_eq!(moved().count(), table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(), "a tab each");
+        // That the headings are there, the test of all links shows.
+        for MovedPage { old, new, anchor } in moved() {
+            assert_eq!(tribunal::book::place(old), Some((new, anchor)), "{old}");
+            assert_eq!(tribunal::book::page(old).map(|(name, _)| name), Some(new), "{old} leads to no page");
+            let text = file(&path_of(old), Beside::default()).expect("an old name has a file").text;
+            let link = attributes(&text, "href=\"").next().expect("it has a link");
+            assert_eq!(resolved(&path_of(old), link), (path_of(new), anchor.unwrap_or_default().to_owned()));
+        }
     }
 
     #[test]

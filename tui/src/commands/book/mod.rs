@@ -37,13 +37,15 @@ impl Book {
             Some(name) => Some(book::page(name).ok_or_else(|| unknown(name))?),
             None => None,
         };
-        let first = page.map_or_else(|| "index.html".to_owned(), |(name, _)| site::path_of(name));
+        let place = self.chapter.as_deref().and_then(book::place);
+        let first = place.map_or_else(|| "index.html".to_owned(), |(name, _)| site::path_of(name));
+        let anchor = place.and_then(|(_, anchor)| anchor).map(|anchor| format!("#{anchor}")).unwrap_or_default();
         match (&self.html, page) {
             (Some(folder), _) => {
                 write_site(folder, self.page.as_deref())?;
                 output::print(&format!("The book is in {}", folder.join(first).display()))
             }
-            (None, _) if self.open => super::open::book(&first),
+            (None, _) if self.open => super::open::book(&format!("{first}{anchor}")),
             (None, Some((_, page))) => show(&text::plain(page)),
             (None, None) => show(&contents()),
         }

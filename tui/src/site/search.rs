@@ -1,0 +1,75 @@
+//! What the search box of the book searches: the text of every section. `tui/page/book.js` ranks them.
+//!
+//! The index is a script, because a page that is opened from a folder may load scripts from there, and no other data.
+
+use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
+use serde::Serialize;
+use tribunal::book::PAGES;
+
+use super::{anchor, path_of, title_of};
+
+pub(super) const FILE: &str = "sections.js";
+
+/// Hidden until its script is there.
+pub(super) const FORM: &str = "<form id=\"search\" role=\"search\" hidden>\
+    <input type=\"search\" aria-label=\"Search the book\" placeholder=\"Search the book (key: /)\" autocomplete=\"off\">\
+    <p role=\"status\"></p><ol></ol></form>\n";
+
+#[derive(Debug, Default, PartialEq, Eq, Serialize)]
+struct Section {
+    /// From the folder of the book.
+    link: String,
+    page: &'static str,
+    /// Empty: the top of the page.
+    heading: String,
+    text: String,
+}
+
+pub(super) fn index() -> String {
+    let all: Vec<Section> = PAGES.iter().flat_map(|(name, markdown)| sections(name, markdown)).collect();
+    format!("window.SECTIONS = {};\n", serde_json::to_string(&all).expect("sections are texts"))
+}
+
+fn sections(name: &str, markdown: &str) -> Vec<Section> {
+    let page = title_of(name);
+    let mut done = Vec::new();
+    let mut open = Section { link: path_of(name), page, ..Section::default() };
+    let (mut is_heading, mut is_block) = (false, false);
+    for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
+        match event {
+            // The first heading is the title of the page.
+            Event::Start(Tag::Heading { .. }) if !open.text.is_empty() || !open.heading.is_empty() => {
+                done.push(std::mem::replace(&mut open, Section { page, ..Section::default() }));
+                is_heading = true;
+            }
+            Event::End(TagEnd::Heading(_)) if is_heading => {
+                open.link = format!("{}#{}", path_of(name), anchor(&open.heading));
+                is_heading = false;
+            }
+            // Printed runs have the same few words on every page.
+            Event::Start(Tag::CodeBlock(_)) => is_block = true,
+            Event::End(TagEnd::CodeBlock) => is_block = false,
+            Event::Text(text) | Event::Code(text) if is_heading => open.heading += &text,
+            Event::Text(text) | Event::Code(text) if !is_block => open.text += &text,
+            Event::End(TagEnd::Heading(_)) => open.text += ". ",
+            Event::SoftBreak | Event::HardBreak | Event::End(TagEnd::Paragraph | TagEnd::Item | TagEnd::TableCell) => {
+                open.text.push(' ')
+            }
+            _ => {}
+        }
+    }
+    done.push(open);
+    done
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_page_is_searched_by_its_sections_without_its_printed_runs() {
+        let found = sections("museum/README", "# Title\n\nOne\nline.\n\n## The `why`\n\n```text\nrun\n```\n\nTwo.\n");
+        let found: Vec<_> = found.iter().map(|section| (&*section.link, &*section.heading, section.text.trim())).collect();
+        assert_eq!(found, [("museum/index.html", "", "Title. One line."), ("museum/index.html#the-why", "The why", "Two.")]);
+    }
+}
