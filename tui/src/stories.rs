@@ -5,6 +5,14 @@
 use tribunal::config::nearest;
 use tribunal::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
 
+/// The way in for a newcomer. The README and the start page have the same steps.
+pub const DOOR: &str = "\
+New to Kafka? Start here:
+  1. tribunal open picture          the picture: where did Bob's order go?
+  2. tribunal book what-is-kafka    What is Kafka?
+  3. tribunal book 00-tour          the tour
+  4. tribunal learn next            the first exercise";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     pub name: String,

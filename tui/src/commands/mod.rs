@@ -37,7 +37,7 @@ use problem::Problem;
 
 /// A Kafka you can put on trial.
 #[derive(Parser, Debug)]
-#[command(name = "tribunal", version, about, after_help = stories::FIRST_STEPS)]
+#[command(name = "tribunal", version, about, after_help = stories::ways_in())]
 struct Arguments {
     #[command(subcommand)]
     command: Option<ProgramCommand>,

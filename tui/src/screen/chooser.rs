@@ -19,6 +19,7 @@ use crate::stories::{Choice, StoryGroup, first_sentence};
 const STORY_ROWS: i32 = 8;
 /// With fewer rows there is only the list.
 const ROWS_FOR_STORY: i32 = 18;
+const LIST_ROWS_MIN: i32 = 6;
 /// The columns before a name.
 const MARGIN: i32 = 3;
 /// The minimum width of the names, in columns.
@@ -43,7 +44,8 @@ pub fn choose(title: &str, groups: &[StoryGroup], start: usize, look: Look) -> i
         let mut room = 0;
         let found = filter.groups(groups);
         terminal.draw(|screen| {
-            room = rows_of_list(i32::from(screen.area().height));
+            let height = i32::from(screen.area().height);
+            room = rows_of_list(height) - rows_of_preface(title, height);
             let mut buffer = list(title, &found, chosen, &filter, screen.area());
             look.apply(&mut buffer);
             screen.buffer_mut().clone_from(&buffer);
@@ -187,6 +189,12 @@ fn rows_of_list(height: i32) -> i32 {
     (height - 3 - story).max(0)
 }
 
+/// The lines of a title after its first stand above the list, if that keeps some rows.
+fn rows_of_preface(title: &str, height: i32) -> i32 {
+    let rows = i32::try_from(title.lines().count().saturating_sub(1)).unwrap_or(i32::MAX);
+    if rows_of_list(height) - LIST_ROWS_MIN < rows { 0 } else { rows }
+}
+
 #[must_use]
 pub fn list(title: &str, groups: &[StoryGroup], chosen: usize, filter: &Filter, area: Rect) -> Buffer {
     let mut buffer = Buffer::empty(area);
@@ -194,15 +202,24 @@ pub fn list(title: &str, groups: &[StoryGroup], chosen: usize, filter: &Filter, 
     let mut pane = Pane::new(&mut buffer, area);
     let (width, height) = (pane.width(), pane.height());
     let chosen = chosen.min(stories(groups).count().saturating_sub(1));
-    pane.put(1, 0, title, theme::strong());
+    let preface = rows_of_preface(title, height);
+    for (y, line) in (0..=preface).zip(title.lines()) {
+        pane.put(1, y, line, if line.starts_with(' ') { theme::text() } else { theme::strong() });
+    }
     pane.put_left_of(width - 1, 0, &format!(" {} stories", stories(groups).count()), theme::dim());
     let room = rows_of_list(height);
-    draw_rows(&mut pane.part(0, 2, width, room), groups, chosen);
+    draw_rows(&mut pane.part(0, 2 + preface, width, room - preface), groups, chosen);
     if let Some(choice) = stories(groups).nth(chosen).filter(|_| height >= ROWS_FOR_STORY) {
         draw_story(&mut pane.part(0, 2 + room, width, STORY_ROWS), choice);
     }
     if groups.is_empty() {
-        pane.put_within(MARGIN, 2, width - MARGIN - 1, &format!("no story has the text `{}`", filter.text), theme::text());
+        pane.put_within(
+            MARGIN,
+            2 + preface,
+            width - MARGIN - 1,
+            &format!("no story has the text `{}`", filter.text),
+            theme::text(),
+        );
     }
     pane.put_within(1, height - 1, width - 2, &filter.line(), theme::dim());
     buffer

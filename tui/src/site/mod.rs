@@ -97,13 +97,15 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
     let mut body = String::new();
     let runs = beside.page.map(|page| format!("{root}{page}"));
     html::push_html(&mut body, events(markdown, runs.as_deref()).into_iter());
+    let start =
+        runs.map(|page| format!("<a class=\"start\" href=\"{page}\">The picture, stories and exercises</a>\n")).unwrap_or_default();
     let script = beside.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
         <title>{title} · Tribunal</title>\n<link rel=\"stylesheet\" href=\"{root}{STYLE}\">\n\
         <script src=\"{root}{SCRIPT}\" defer></script>\n{script}</head>\n<body>\n\
-        <main>\n<a class=\"menu\" href=\"#chapters\">Chapters</a>\n{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
+        <main>\n<a class=\"menu\" href=\"#chapters\">Chapters</a>\n{start}{form}{body}{neighbours}</main>\n{contents}</body>\n</html>\n",
         title = escaped(title),
         form = search::FORM,
         contents = table_of_contents(name, &root),

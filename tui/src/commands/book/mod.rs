@@ -11,6 +11,7 @@ use tribunal::book::{self, Entry, PAGES};
 use tribunal::config::nearest;
 use tribunal_tui::files::{self, quoted};
 use tribunal_tui::site;
+use tribunal_tui::stories::DOOR;
 
 use super::problem::Problem;
 use super::{ExitVerdict, output};
@@ -62,10 +63,10 @@ fn write_site(folder: &Path, page: Option<&str>) -> Result<(), Problem> {
 }
 
 fn contents() -> String {
-    let mut list = String::from("The book of Tribunal. `tribunal book 06-lost-ack` prints a chapter.\n");
+    let mut list = format!("The book of Tribunal. `tribunal book 06-lost-ack` prints a chapter.\n\n{DOOR}\n\n");
     for entry in book::contents() {
         match entry {
-            Entry::Part(title) => list += &format!("\n{title}\n"),
+            Entry::Part(title) => list = format!("{}\n\n{title}\n", list.trim_end()),
             Entry::Page(name, title) => list += &format!("  {:<27} {title}\n", book::short(name)),
         }
     }
