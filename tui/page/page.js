@@ -3,6 +3,7 @@
 // It finds its engine by itself: a WebAssembly module that `web/build` has put into the page, else the program that serves the page.
 "use strict";
 
+const STORIES = "stories";
 const $ = (id) => document.getElementById(id);
 const [frame, keys, list, editor, text, lines] = ["frame", "keys", "list", "editor", "text", "lines"].map($);
 
@@ -33,7 +34,7 @@ function program() {
 /** The module in the page. It runs beside the page, which so can stop a run that takes too long. */
 async function module(packed) {
   if (!window.WebAssembly || !window.DecompressionStream) {
-    throw new Error("This browser has no WebAssembly. On a terminal `tribunal watch` shows the same.");
+    throw new Error("This browser has no WebAssembly, so the first picture is all that this page can show.");
   }
   // `fetch` reads a data URL from a local folder, too, where it refuses a file.
   const bytes = await fetch(`data:application/octet-stream;base64,${packed}`);
@@ -88,14 +89,17 @@ function inWorker() {
 // ---- requests ----
 
 let engine;
+/** Kept when the engine is there. The first picture does not wait for it. */
+let engineIsThere;
 let shown;
 let size = { columns: 100, rows: 30 };
 let pending = 0;
 
 async function ask(request) {
   pending += 1;
-  const slow = setTimeout(() => tell("Running …", engine.stop && { Stop: engine.stop }), 700);
+  const slow = setTimeout(() => tell("Running …", engine?.stop && { Stop: engine.stop }), 700);
   try {
+    await engineIsThere;
     const reply = await engine.ask(request);
     pending -= 1;
     clearTimeout(slow);
@@ -121,7 +125,7 @@ async function ask(request) {
 function take(reply) {
   if (reply.copy) copy(reply.copy);
   if (reply.save) download(reply.save);
-  if (reply.leaves) return void (location.hash = "");
+  if (reply.leaves) return void (location.hash = STORIES);
   if (reply.error) tell([reply.error.message, reply.error.help].filter(Boolean).join("\n"));
   if (!reply.shown) return;
   shown = reply.shown;
@@ -265,9 +269,12 @@ function show(part) {
 
 async function openLink() {
   const link = location.hash.slice(1);
-  if (!link) return showStories();
+  if (engine) tell("");
+  if (isPicture(link)) return openPicture(link);
+  // Without an engine the picture stays, below the reason.
+  if (!(await engineIsThere.then(() => true, () => false))) return;
+  if (link === STORIES) return showStories();
   if (link.split("/")[0] === COURSE) return showCourse(link);
-  if (link === PICTURE) return openPicture();
   show("run");
   await fit();
   const reply = await ask({ do: "open", link });
@@ -281,20 +288,15 @@ async function showStories(keepsMessage) {
   if (keepsMessage) tell(message);
   if (stories && !list.children.length) {
     for (const group of stories) {
-      const heading = document.createElement("h2");
-      const about = document.createElement("p");
-      const items = document.createElement("ul");
-      heading.textContent = group.name;
-      about.textContent = group.about;
-      for (const [name, story] of group.stories) {
-        const item = document.createElement("li");
-        const link = document.createElement("a");
-        link.href = `#${name}`;
-        link.textContent = name;
-        item.append(link, ` ${story}`);
-        items.append(item);
-      }
-      list.append(heading, about, items);
+      const items = group.stories.map((listed) => {
+        const { name, story, producers } = listed;
+        // A lesson begins as a picture; of the others it would show too little.
+        const hasPicture = group === stories[0] && producers > 0;
+        const links = hasPicture ? [[`${PICTURE}/${name}`, name], [name, "step by step"]] : [[name, name]];
+        const anchors = links.map(([link, words]) => element("a", { href: `#${link}` }, words));
+        return element("li", {}, sketch(listed), element("div", {}, ...anchors, element("p", {}, story)));
+      });
+      list.append(element("h2", {}, group.name), element("p", {}, group.about), element("ul", {}, ...items));
     }
   }
   document.title = "Tribunal";
@@ -357,7 +359,7 @@ $("again").onclick = async () => {
 
 $("close").onclick = () => {
   tell("");
-  show(location.hash ? "run" : "list");
+  show(shown && location.hash !== `#${STORIES}` ? "run" : "list");
   frame.focus();
 };
 $("download").onclick = () => download({ name: "scenario.toml", text: text.value });
@@ -430,22 +432,32 @@ addEventListener("hashchange", openLink);
 // Also when the buttons below it need another row.
 new ResizeObserver(fit).observe(frame);
 
-(async () => {
-  try {
-    const packed = $("module");
-    engine = packed ? await module(packed.textContent.trim()) : program();
-    packed?.remove();
-    // Back from a link that was opened from elsewhere leads to the stories, and not away.
-    if (location.hash.length > 1 && !history.state) {
-      const { hash } = location;
-      history.replaceState({ isList: true }, "", location.pathname + location.search);
-      history.pushState(null, "", hash);
-    }
-    beginCourse();
-    beginPicture();
-    await openLink();
-  } catch (error) {
-    show("");
-    tell(error.message);
-  }
-})();
+/** A page that was passed on as one file has no book beside it: its links lead elsewhere, or go. */
+function lookForBook() {
+  const onerror = () => document.querySelectorAll("[data-without-book]").forEach((link) => {
+    if (link.dataset.withoutBook) link.href = link.dataset.withoutBook;
+    else (link.closest("li") ?? link).remove();
+  });
+  document.head.append(element("link", { rel: "stylesheet", media: "not all", href: "book/book.css", onerror }));
+}
+
+// The module stands behind this script, so that the first picture moves while it still loads.
+engineIsThere = new Promise((done) => document.addEventListener("DOMContentLoaded", done)).then(async () => {
+  const packed = $("module");
+  if (packed) lookForBook();
+  engine = packed ? await module(packed.textContent.trim()) : program();
+  packed?.remove();
+});
+engineIsThere.catch((error) => {
+  openPicture(PICTURE);
+  tell(error.message);
+});
+// Back from a run that was opened from elsewhere leads to the stories, and not away.
+if (!isPicture(location.hash.slice(1)) && ![STORIES, COURSE].includes(location.hash.slice(1).split("/")[0]) && !history.state) {
+  const { hash } = location;
+  history.replaceState({ isList: true }, "", `#${STORIES}`);
+  history.pushState({ isRun: true }, "", hash);
+}
+beginCourse();
+beginPicture();
+openLink();

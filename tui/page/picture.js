@@ -1,173 +1,336 @@
-// The moving picture: one clock for all animations of an SVG that the engine has made, and buttons that run it again.
+// The moving picture: one clock for all animations of the SVGs that the engine has made, and buttons that run it again.
+//
+// The address has every choice (`tui/src/page/picture/address.rs`). The first picture stands in the page, and moves without the engine.
 "use strict";
 
 const PICTURE = "picture";
-/** The picture in its place, and machines as buttons. */
-const MACHINES = `
-  svg { display: block; width: 100%; max-height: var(--most); border-radius: 12px }
-  .machine { fill: transparent; cursor: pointer }
-  .machine:hover, .machine:focus-visible { stroke: var(--ink); stroke-width: 3; outline: none }`;
-let stage;
+/** The picture in its place, and its parts as buttons. */
+const TARGETS = `
+  svg { display: block; width: 100%; height: 100% }
+  .target { fill: transparent; cursor: pointer; outline: none }
+  .target[hidden] { display: none }
+  .target .way { fill: none; stroke: transparent; stroke-width: 26; stroke-linejoin: round }
+  .target .sign { opacity: 0 }
+  .target:focus-visible .sign { opacity: 1 }
+  rect.target:focus-visible { stroke: var(--ink); stroke-width: 4 }
+  @media (hover: hover) {
+    .target:hover .sign { opacity: .7 }
+    rect.target:hover { stroke: var(--ink); stroke-width: 4 }
+  }`;
 const calm = matchMedia("(prefers-reduced-motion: reduce)");
-const choice = { "waits-for-all": false, copies: 3, strikes: [] };
-let picture;
-let moving = [];
+const narrow = matchMedia("(max-width: 700px)");
+/** The engine's reply, and its address. */
+let picture, pictureAddress;
+/** Each future of it with its elements. */
+let futures = [];
+/** The sentences of all futures by their beginnings: what the arrows step through. */
+let steps = [];
 let clock = 0;
 let isMoving = false;
 let restAt = Infinity;
-let lastTick;
+let lastTick, nextTick;
+/** Of several pictures that were asked for only the last is drawn. */
+let asked = 0;
 
-async function openPicture() {
-  show(PICTURE);
-  if (!picture) await drawPicture(0, !calm.matches);
+const isPicture = (link) => link === "" || link.split(/[/?]/)[0] === PICTURE;
+
+function addressOf({ story, rule, both, copies, topic, follow, strikes }) {
+  const parts = [
+    story ? rule && `rule=${rule}` : rule && !both && "acks=all",
+    both && "both",
+    copies && copies !== 3 && `copies=${copies}`,
+    topic && `topic=${topic}`,
+    follow && `follow=${follow}`,
+    ...strikes.map(({ at, ends }) => `${ends.length === 1 ? "crash" : "cut"}=${ends}@${at}`),
+  ].filter(Boolean);
+  return `${PICTURE}${story ? `/${story}` : ""}${parts.length ? "?" : ""}${parts.join("&")}`;
 }
 
-/** Runs the story with the choices, and goes on at a time of the picture: until there both runs are the same. */
-async function drawPicture(from, goesOn) {
-  const narrow = innerWidth < 700;
-  const reply = await ask({ do: "picture", about: { ...choice, "is-narrow": narrow } });
-  if (!reply.picture) return;
-  picture = reply.picture;
-  document.title = `${picture.title} · Tribunal`;
-  $("question").textContent = picture.title;
-  // In a tree of its own its styles are not those of the page. A served page refuses styles in texts, so the script sets them.
-  const root = stage.shadowRoot ?? stage.attachShadow({ mode: "open" });
-  root.innerHTML = picture.svg;
+/** Shows the picture of an address; of one that has none, the first picture below the reason. */
+async function openPicture(link) {
+  const address = link || PICTURE;
+  if (address === pictureAddress) {
+    show(PICTURE);
+    return drawRuler();
+  }
+  if (await load(address)) goTo(0, !calm.matches);
+  else if (isPicture(location.hash.slice(1)) && address === location.hash.slice(1) && (await load(PICTURE))) goTo(0, false);
+}
+
+/** Whether the picture of the address is there now. */
+async function load(address) {
+  const [turn, hash] = [(asked += 1), location.hash];
+  const reply = address === PICTURE
+    ? JSON.parse($("first-picture").textContent)[Number(narrow.matches)]
+    : (await ask({ do: "picture", about: { address, "is-narrow": narrow.matches } })).picture;
+  if (!reply || turn !== asked || hash !== location.hash) return false;
+  [picture, pictureAddress] = [reply, address];
+  show(PICTURE);
+  drawPicture();
+  return true;
+}
+
+/** Runs the story with other choices. `goesOn`: from where it differs, at most from the clock; else from its beginning. */
+async function choose(changes, goesOn) {
+  const [before, time, address] = [steps, clock, addressOf({ ...picture.choice, ...changes })];
+  if (!(await load(address))) return drawChoices();
+  history.pushState(null, "", `#${address}`);
+  const other = steps.find(({ from, text }, index) => from !== before[index]?.from || text !== before[index].text);
+  goTo(goesOn ? Math.min(time, other?.from ?? length()) : 0, !calm.matches);
+}
+
+function element(name, facts = {}, ...children) {
+  const made = Object.assign(document.createElement(name), facts);
+  made.append(...children);
+  return made;
+}
+
+function shape(name, facts, ...children) {
+  const made = document.createElementNS("http://www.w3.org/2000/svg", name);
+  Object.entries(facts).forEach(([key, value]) => made.setAttribute(key, value));
+  made.append(...children);
+  return made;
+}
+
+function drawPicture() {
+  const { title, choice, rules, left_out: leftOut } = picture;
+  const focused = futures.map(({ stage }) => stage.shadowRoot.activeElement?.getAttribute("aria-label")).find(Boolean);
+  $("question").textContent = title;
+  $("left-out").textContent = leftOut;
+  $(PICTURE).dataset.futures = picture.futures.length;
+  const names = choice.story ? ["As written", rules[choice.rule - 1]] : ["“Stored” when one has it (acks=1)", "“Stored” when all have it (acks=all)"];
+  $("futures").replaceChildren();
+  futures = picture.futures.map((future, index) => drawFuture(future, choice.both ? names[index] : ""));
+  const all = futures.flatMap((future) => future.sentences.map((sentence) => ({ ...sentence, future })));
+  steps = all.filter(({ from }, index) => all.findIndex((other) => other.from === from) === index).sort((one, other) => one.from - other.from);
+  steps.forEach((step, index) => (step.until = steps[index + 1]?.from ?? Math.max(...all.map(({ until }) => until))));
+  $("clock").max = length();
+  $("sentences").replaceChildren(...futures.flatMap(({ name, sentences }) =>
+    [element("p", {}, name), element("ol", {}, ...sentences.map(({ text: says }) => element("li", {}, says)))]));
+  drawChoices();
+  drawRuler();
+  // The button that was pressed may be gone, and keys must go on working.
+  if (focused) $("play").focus({ preventScroll: true });
+}
+
+function drawFuture({ svg: source, sentences, targets }, name) {
+  const [told, stage] = [element("p", { className: "told", ariaLive: "polite" }), element("div", { className: "stage" })];
+  const box = element("div", { className: "future" }, element("p", { className: "name", hidden: !name, title: name }, name), told, stage);
+  $("futures").append(box);
+  // In a tree of its own its styles and ids are not those of the page. A served page refuses styles in texts, so the script sets them.
+  const root = stage.attachShadow({ mode: "open" });
+  const [look] = source.match(/<style>[^]*<\/style>/);
+  root.innerHTML = source.replace(look, "").replaceAll('" style="', '" data-style="').replaceAll('<g style="', '<g data-style="');
   const svg = root.firstElementChild;
-  const looks = [svg.querySelector("style").textContent, MACHINES].map((text) => {
+  root.adoptedStyleSheets = [look.slice("<style>".length, -"</style>".length), TARGETS].map((text) => {
     const sheet = new CSSStyleSheet();
     sheet.replaceSync(text);
     return sheet;
   });
-  svg.querySelector("style").remove();
-  root.adoptedStyleSheets = looks;
-  for (const piece of svg.querySelectorAll("[style]")) piece.style.cssText = piece.getAttribute("style");
-  moving = svg.getAnimations({ subtree: true });
-  moving.forEach((animation) => animation.pause());
-  // A machine is a button, also for keys and for those who do not see it.
-  for (const { name, x, y, width, height } of picture.machines) {
-    const machine = document.createElementNS("http://www.w3.org/2000/svg", "rect");
-    const facts = { x, y, width, height, rx: 10, class: "machine", tabindex: 0, role: "button", "aria-label": `Crash ${name}` };
-    Object.entries(facts).forEach(([key, value]) => machine.setAttribute(key, value));
-    machine.onclick = () => strike([name]);
-    machine.onkeydown = (event) => {
-      if (event.key !== "Enter" && event.key !== " ") return;
-      event.preventDefault();
-      event.stopPropagation();
-      strike([name]);
-    };
-    svg.append(machine);
+  svg.querySelectorAll("title, desc").forEach((part) => part.remove());
+  for (const piece of svg.querySelectorAll("[data-style]")) {
+    piece.style.cssText = piece.dataset.style;
+    // What has faded out would still be read aloud.
+    piece.setAttribute("aria-hidden", "true");
   }
-  $("ruler").replaceChildren(...picture.sentences.map(({ from: begin, until, text: says }) => {
-    const part = document.createElement("i");
-    part.style.flexGrow = until - begin;
-    part.title = says;
-    return part;
-  }));
-  $("clock").max = length();
-  $("sentences").replaceChildren(...picture.sentences.map(({ text: says }) => {
-    const item = document.createElement("li");
-    item.textContent = says;
-    return item;
-  }));
-  $("undo").hidden = !choice.strikes.length;
-  goTo(Math.min(from, length()), goesOn);
+  // An image would hide its buttons from a screen reader.
+  svg.setAttribute("role", "group");
+  stage.style.setProperty("--ratio", svg.viewBox.baseVal.width / svg.viewBox.baseVal.height);
+  const future = { name, box, told, stage, svg, sentences };
+  future.targets = targets.map((target) => ({ ...target, button: svg.appendChild(drawTarget(target, future)) }));
+  return future;
 }
 
-const length = () => picture.sentences.at(-1).until;
-const sentence = () => picture.sentences.findLast(({ from }) => from <= clock) ?? picture.sentences[0];
+/** A machine, a link or a record as a button, also for keys and for those who do not see it. */
+function drawTarget({ kind, label, area, way, middle, name, ends, record, is_first: isFirst }, future) {
+  const facts = { class: "target", "data-kind": kind, role: "button", "aria-label": label, tabindex: 0 };
+  if (isFirst === false) Object.assign(facts, { tabindex: -1, "aria-hidden": true });
+  const button = kind === "link"
+    ? shape("g", facts, shape("path", { class: "way", d: `M${way.join("L")}` }), shape("g", { class: "sign", transform: `translate(${middle})` },
+      shape("circle", { class: "gap", r: 14 }), shape("path", { class: "cross", d: "M-7 -7L7 7M7 -7L-7 7" })))
+    : shape("rect", { ...facts, ...area, rx: 10 });
+  button.append(shape("title", {}, label));
+  button.onclick = () => (kind === "record" ? follow(record) : strike(ends ?? [name], future));
+  button.onkeydown = (event) => {
+    if (event.key !== "Enter" && event.key !== " ") return;
+    event.preventDefault();
+    event.stopPropagation();
+    button.onclick();
+  };
+  return button;
+}
+
+function drawChoices() {
+  const { choice, rules, topics, topic } = picture;
+  const check = (name, value) => (document.querySelector(`input[name=${name}][value="${value}"]`).checked = true);
+  $("acks").hidden = $("copies").hidden = Boolean(choice.story);
+  check("acks", choice.both ? "both" : choice.rule ? "all" : "1");
+  check("copies", choice.copies ?? 3);
+  $("rules").hidden = !choice.story || !rules.length;
+  $("rule").replaceChildren(...["nothing is changed", ...rules].map((name, index) => new Option(name, index, false, index === (choice.rule ?? 0))));
+  $("both").checked = choice.both;
+  $("topics").hidden = topics.length < 2;
+  $("topic").replaceChildren(...topics.map((name) => new Option(name, name, false, name === topic)));
+  const last = choice.strikes.at(-1);
+  $("undo").hidden = !last;
+  if (last) $("undo").textContent = `Undo: ${last.ends.join("–")} ${last.ends.length === 1 ? "crashed" : "cut"}`;
+  $("what-if").textContent = choice.story ? "What if a setting is changed?" : "What if all must have it?";
+}
+
+/** A piece for each sentence, and a word at each fault that has room for it. */
+function drawRuler() {
+  document.title = `${picture.title} · Tribunal`;
+  $("ruler").replaceChildren(...steps.map(({ from, until, word }) => {
+    const part = element("i", {}, element("b", {}, word));
+    part.style.flexGrow = until - from;
+    return part;
+  }));
+  let free = 0;
+  for (const word of $("ruler").querySelectorAll("b")) {
+    const { left, right } = word.getBoundingClientRect();
+    if (left < free || right > $("ruler").getBoundingClientRect().right) word.remove();
+    else if (word.textContent) free = right + 6;
+  }
+  // Animations are new whenever a picture was hidden.
+  for (const future of futures) {
+    future.moving = future.svg.getAnimations({ subtree: true }).map(paused);
+    future.drawnAt = undefined;
+  }
+  paint();
+}
+
+/** An animation that the page's clock moves, with the times in which it changes anything. Most pieces rest most of the time. */
+function paused(animation) {
+  animation.pause();
+  const { duration } = animation.effect.getComputedTiming();
+  const keys = animation.effect.getKeyframes();
+  const changes = keys.slice(1).map((key, index) => [keys[index], key])
+    .filter(([before, key]) => before.transform !== key.transform || before.opacity !== key.opacity);
+  return { animation, changes: changes.map((pair) => pair.map(({ computedOffset }) => computedOffset * duration)) };
+}
+
+const length = () => steps.at(-1).until;
+const at = (sentences) => sentences.findLast(({ from }) => from <= clock) ?? sentences[0];
 
 function goTo(time, goesOn) {
-  [clock, isMoving, restAt] = [time, goesOn, Infinity];
+  [clock, isMoving, restAt, lastTick] = [time, goesOn, Infinity, undefined];
   paint();
-  if (isMoving) requestAnimationFrame(tick);
+  cancelAnimationFrame(nextTick);
+  if (isMoving) nextTick = requestAnimationFrame(tick);
 }
 
 function paint() {
-  // Without motion each sentence shows its result.
-  const now = sentence();
-  const seen = calm.matches ? now.until - 1 : Math.min(clock, length() - 1);
-  moving.forEach((animation) => (animation.currentTime = seen));
-  if ($("told").textContent !== now.text) $("told").textContent = now.text;
-  [...$("ruler").children].forEach((part, index) => {
-    const { from, until } = picture.sentences[index];
-    part.style.setProperty("--done", `${Math.max(0, Math.min(1, (clock - from) / (until - from))) * 100}%`);
+  // Without motion each sentence shows its result, when all has faded in.
+  const seen = calm.matches ? at(steps).until - 2 : Math.min(clock, length() - 1);
+  for (const future of futures) {
+    const { box, told, svg, sentences, moving, targets, drawnAt } = future;
+    const { text: says, rests, state } = at(sentences);
+    const isPassed = ([from, until]) => from <= Math.max(seen, drawnAt) && until >= Math.min(seen, drawnAt);
+    moving.filter(({ changes }) => drawnAt === undefined || changes.some(isPassed)).forEach(({ animation }) => (animation.currentTime = seen));
+    future.drawnAt = seen;
+    svg.classList.toggle("still", calm.matches);
+    if (told.textContent !== says) told.textContent = says;
+    if (svg.getAttribute("aria-label") !== state) svg.setAttribute("aria-label", state);
+    // The eye goes to the future in which something happens.
+    box.classList.toggle("waits", seen >= rests && clock < steps.at(-1).from);
+    targets.forEach(({ button, times }) => button.toggleAttribute("hidden", !times.some(([from, until]) => from <= seen && seen < until)));
+  }
+  steps.forEach(({ from, until }, index) => {
+    $("ruler").children[index].style.setProperty("--done", `${Math.max(0, Math.min(1, (clock - from) / (until - from))) * 100}%`);
   });
   $("clock").value = clock;
-  $("play").textContent = isMoving ? "Pause" : clock >= length() ? "Again" : "Play";
-  $("what-if").hidden = clock < length() || choice["waits-for-all"] || choice.strikes.length > 0;
+  const [word, isAtEnd] = [isMoving ? "Pause" : clock >= length() ? "Again" : "Play", clock >= steps.at(-1).from];
+  if ($("play").textContent !== word) $("play").textContent = word;
+  $("what-if").hidden = !isAtEnd || Boolean(picture.choice.rule) || !picture.rules.length || picture.choice.strikes.length > 0;
+  $("next").hidden = !isAtEnd || !picture.choice.rule || Boolean(picture.choice.story);
+  $("hint-text").hidden = !$("what-if").hidden || !$("next").hidden;
 }
 
 function tick(time) {
-  if (!isMoving) return void (lastTick = undefined);
-  clock = Math.min(clock + Math.min(time - (lastTick ?? time), 100), restAt, length());
+  // A tab in the background gets no frames, and its story waits.
+  clock = Math.min(clock + Math.min(time - (lastTick ?? time), 250), restAt, length());
   lastTick = time;
-  if (clock >= restAt || clock >= length()) isMoving = false;
+  if (clock >= restAt || clock >= length() || $(PICTURE).hidden) isMoving = false;
   paint();
-  requestAnimationFrame(tick);
+  if (clock > 300 && !performance.getEntriesByName("moves").length) performance.mark("moves");
+  if (isMoving) nextTick = requestAnimationFrame(tick);
 }
 
 /** Plays one sentence and rests; pressed again it skips the motion. */
 function onward() {
-  if (restAt < Infinity && isMoving) return goTo(restAt + 1, false);
-  const { until } = sentence();
+  if (restAt < Infinity && isMoving) return goTo(restAt, false);
+  const { until } = at(steps);
   if (calm.matches || clock >= length()) return goTo(Math.min(until, length()), false);
-  const begin = clock >= until - 2 ? until : clock;
-  goTo(begin, true);
-  restAt = Math.max(sentence().until - 1, begin);
+  goTo(clock >= until - 2 ? until : clock, true);
+  restAt = Math.max(at(steps).until - 1, clock);
 }
 
 function backward() {
-  const before = picture.sentences.findLast(({ from }) => from < clock - 300);
-  goTo(before?.from ?? 0, false);
+  goTo(steps.findLast(({ from }) => from < at(steps).from || (!calm.matches && from < clock - 300))?.from ?? 0, false);
 }
 
 const playPicture = () => (clock >= length() ? goTo(0, true) : goTo(clock, !isMoving));
 
-/** The machine crashes at the moment that is seen. The run is the same up to there, so the clock stays. */
-function strike(machines) {
-  const { at, from, until } = sentence();
-  const next = picture.sentences.find(({ from: begin }) => begin >= until);
+/** A machine crashes, or a link is cut, at the moment that is seen. The run is the same up to there, so the clock stays. */
+function strike(ends, { sentences }) {
+  // The last sentences stand at the end of the run, where a fault would come too late to be seen.
+  const story = sentences.filter((sentence) => sentence.at < sentences.at(-1).at);
+  const { at: time, from, until } = at(story.length ? story : sentences);
+  const next = story.find((sentence) => sentence.at > time)?.at ?? time + 50_000;
   // Between this event and the next one, as far as its sentence has come.
-  const share = Math.max(0.05, Math.min(0.95, (clock - from) / (until - from)));
-  const time = Math.round(at + ((next?.at ?? at + 50_000) - at) * share);
-  choice.strikes.push({ at: time, machines });
-  drawPicture(from, !calm.matches);
+  const share = Math.max(0.3, Math.min(0.9, (clock - from) / (until - from)));
+  const ms = Math.ceil((time + (next - time) * share) / 1000);
+  choose({ strikes: [...picture.choice.strikes, { at: `${(ms / 1000).toFixed(3)}s`, ends }] }, true);
 }
+
+/** The story of a record begins where it is sent. */
+const follow = (record) => (record === picture.followed ? goTo(0, !calm.matches) : choose({ follow: record + 1 }, false));
 
 /** Gives the buttons their meaning, when the page is there. */
 function beginPicture() {
-  stage = $("stage");
-  $("undo").onclick = () => {
-    choice.strikes.pop();
-    drawPicture(0, !calm.matches);
-  };
+  $("undo").onclick = () => choose({ strikes: picture.choice.strikes.slice(0, -1) }, true);
   $("play").onclick = playPicture;
   $("onward").onclick = onward;
   $("backward").onclick = backward;
   $("clock").oninput = ({ target }) => goTo(Number(target.value), false);
-  $("what-if").onclick = () => {
-    document.querySelector("input[name=acks][value=all]").checked = true;
-    choice["waits-for-all"] = true;
+  $("what-if").onclick = async () => {
+    await choose({ rule: 1 }, true);
     // From the first trouble on: what was before is known.
-    drawPicture(picture.sentences[1]?.from ?? 0, !calm.matches);
+    goTo(Math.min(clock, steps.find(({ word }) => word)?.from ?? clock), !calm.matches);
   };
-  $("inside").onclick = () => (location.hash = sentence().inside);
-  for (const input of document.querySelectorAll("input[name=acks], input[name=copies]")) {
-    input.onchange = () => {
-      if (input.name === "acks") choice["waits-for-all"] = input.value === "all";
-      else choice.copies = Number(input.value);
-      drawPicture(0, !calm.matches);
-    };
-  }
+  $("inside").onclick = () => (location.hash = at(steps).inside);
+  $("acks").onchange = ({ target: { value } }) => choose({ rule: value === "1" ? null : 1, both: value === "both" });
+  $("copies").onchange = ({ target }) => choose({ copies: Number(target.value) });
+  $("rule").onchange = ({ target }) => choose({ rule: Number(target.value), both: picture.choice.both && target.value !== "0" });
+  $("both").onchange = ({ target }) => choose({ rule: picture.choice.rule ?? 1, both: target.checked });
+  $("topic").onchange = ({ target }) => choose({ topic: target.value, follow: null });
+  calm.onchange = () => picture && goTo(clock, false);
+  narrow.onchange = async () => {
+    if ($(PICTURE).hidden) pictureAddress = undefined;
+    else if (await load(pictureAddress)) goTo(clock, isMoving);
+  };
 
   document.addEventListener("keydown", (event) => {
     if ($(PICTURE).hidden || !picture || event.ctrlKey || event.metaKey || event.altKey) return;
-    if (event.target.closest("button, a, input") && event.key === " ") return;
-    if (event.target.closest("input[type=radio]")) return;
+    if (event.target.closest("button, a, summary, input[type=checkbox]") && event.key === " ") return;
+    if (event.target.closest("input[type=radio], select")) return;
     const act = { " ": playPicture, ArrowRight: onward, ArrowLeft: backward, Home: () => goTo(0, false), End: () => goTo(length(), false) }[event.key];
     if (!act) return;
     event.preventDefault();
     act();
   });
+}
+
+/** A small picture for the list of stories: who takes part, and the kinds of its faults. */
+function sketch({ producers, brokers, consumers, faults }) {
+  const box = (name, x, y, width, height) => shape("rect", { class: name, x, y, width, height, rx: 2 });
+  const places = (count) => Array.from({ length: Math.min(count, 3) }, (_, index) => 23 + 14 * index - 7 * Math.min(count, 3) + 2);
+  const clients = (count, x, side) => places(count).flatMap((y) => [shape("path", { d: `M${x + 7} ${y + 5}L${side} 23` }), box("client", x, y, 14, 10)]);
+  const columns = Math.min(Math.ceil(brokers / 3), 2);
+  const machines = Array.from({ length: columns }, (_, column) => places(brokers - 3 * column).flatMap((y) => {
+    const x = 49 - 11 * columns + 22 * column;
+    return [box("client", x, y, 20, 10), ...(producers ? [box("record", x + 2, y + 2, 6, 6)] : [])];
+  }));
+  return shape("svg", { viewBox: "0 0 96 58", "aria-hidden": true }, ...clients(producers, 1, 24), ...clients(consumers, 81, 72),
+    box("kafka", 24, 1, 48, 44), ...machines.flat(), shape("text", { x: 48, y: 56 }, faults.slice(0, 2).join(", ")));
 }

@@ -26,6 +26,22 @@ async function visit(fragment) {
   await until("shown?.rows.length > 10 && !document.getElementById('run').hidden");
 }
 
+/** The same for a picture. */
+async function watch(fragment) {
+  await open("about:blank");
+  await open(`${address}${fragment}`);
+  await until("picture && !document.getElementById('picture').hidden");
+}
+
+const ends = (fragment, words) => until(`location.hash.startsWith("${fragment}") && steps.at(-1).text.includes("${words}")`);
+const target = (label) => `futures[0].svg.querySelector('[aria-label="${label}"]:not([hidden])')`;
+
+/** A click of the mouse on a part of the picture, beside the records of a machine. */
+async function click(label) {
+  const [x, y] = await run(`(({ left, top, width, height }) => [left + width / 2, top + height / ${label.startsWith("Crash") ? 5 : 2}])(${target(label)}.getBoundingClientRect())`);
+  for (const type of ["mousePressed", "mouseReleased"]) await browser.call("Input.dispatchMouseEvent", { type, x, y, button: "left", clickCount: 1 });
+}
+
 /** A key, until the frame after it is drawn. Returns the milliseconds. */
 const step = (name) => run(`(async () => {
   const from = performance.now();
@@ -38,13 +54,14 @@ const step = (name) => run(`(async () => {
 const only = process.env.ONLY;
 const tests = {
   async "a story opens from the list, and a key goes on"() {
-    await open(address);
+    await open(`${address}#stories`);
     await until("document.querySelectorAll('#list a').length > 70");
     await picture("list");
     await run("document.querySelector('a[href=\"#06-lost-ack\"]').click()");
     await said("A leader acknowledges a record that no follower has fetched");
+    assert.match(await rows(), /\(a=1\)/, "the first frame has a record");
     await key("ArrowRight");
-    await said("p1 sends its record 1");
+    await said("p1 gets the acknowledgement of record 0");
     await picture("desktop");
   },
 
@@ -106,7 +123,7 @@ const tests = {
 
   async "a scenario of one's own begins from the list"() {
     await open("about:blank");
-    await open(address);
+    await open(`${address}#stories`);
     await until("document.querySelectorAll('#list a').length > 70");
     await press("edit");
     await until("text.value.includes('[cluster]')");
@@ -139,8 +156,11 @@ const tests = {
   async "a browser without WebAssembly is told so"() {
     if (!address.startsWith("file:")) return;
     const { identifier } = await browser.call("Page.addScriptToEvaluateOnNewDocument", { source: "delete window.WebAssembly" });
+    await open("about:blank");
     await open(address);
-    await told("This browser has no WebAssembly.");
+    await told("This browser has no WebAssembly, so the first picture is all that this page can show.");
+    await until("clock > 300");
+    await picture("no-webassembly");
     await browser.call("Page.removeScriptToEvaluateOnNewDocument", { identifier });
   },
 
@@ -157,7 +177,7 @@ const tests = {
     await visit("#06-lost-ack");
     await run("document.querySelector('#keys button[data-name=\"→ l\"]').focus()");
     await key("Enter");
-    await said("p1 sends its record 1");
+    await said("p1 gets the acknowledgement of record 0");
     assert.equal(await run("document.activeElement.dataset.name"), "→ l");
   },
 
@@ -242,33 +262,108 @@ const tests = {
   },
 
   async "the picture moves, and what its reader does changes the end"() {
-    await open("about:blank");
-    await open(`${address}#picture`);
-    await until("picture && clock > 300");
-    await run("goTo(9000, false)");
-    await until("document.getElementById('told').textContent.includes('only copy')");
-    await picture("moving");
+    await watch("");
+    await until("clock > 300");
     await run("goTo(length(), false)");
-    const end = () => run("document.getElementById('told').textContent");
-    assert.match(await end(), /is lost/);
+    assert.match(await run("futures[0].told.textContent"), /is lost/);
     await press("what-if");
-    await until("choice['waits-for-all'] && picture.sentences.at(-1).text.includes('safe')");
+    await ends("#picture?acks=all", "is safe");
+    await run("history.back()");
+    await ends("", "is lost");
     // The leader crashes before Bob orders.
-    await run("document.querySelector('input[name=acks][value=\"1\"]').click()");
-    await until("picture.sentences.at(-1).text.includes('lost')");
-    await run("goTo(4000, false)");
-    await run("stage.shadowRoot.querySelectorAll('.machine')[2].dispatchEvent(new MouseEvent('click'))");
-    await until("picture.sentences.at(-1).text.includes('safe')");
+    await run("goTo(2500, false)");
+    await click("Crash b3");
+    await ends("#picture?crash=b3@", "is safe");
+    await picture("struck");
     await press("undo");
-    await until("picture.sentences.at(-1).text.includes('lost')");
-    await browser.size(390, 844);
-    await run("drawPicture(9000, false)");
-    await until("stage.shadowRoot.querySelector('svg.tall')");
-    assert.ok(await run("document.documentElement.scrollWidth <= innerWidth"), "it is as wide as the phone");
-    await picture("moving-phone");
-    await browser.size(1280, 800);
+    await ends("#picture", "is lost");
+    await run("goTo(2500, false)");
+    await click("Cut the link between the shop and b3");
+    await ends("#picture?cut=p1,b3@", "is safe");
+    // The address alone has it all.
+    const [there, story] = await run("[location.hash, $('sentences').textContent]");
+    await watch(there);
+    assert.equal(await run("$('sentences').textContent"), story);
     await press("inside");
-    await until("shown && !document.getElementById('run').hidden");
+    await until("shown?.command.includes('--fault') && !document.getElementById('run').hidden");
+  },
+
+  async "a record is followed by a click, and a machine is crashed by keys"() {
+    await watch("");
+    await run("goTo(9000, false)");
+    await click("Follow Alice’s order");
+    await ends("#picture?follow=1", "Alice’s order is safe");
+    await run(`goTo(2500, false); ${target("Crash b1")}.focus()`);
+    await key("Enter");
+    await until("location.hash.includes('crash=b1@') && $('undo').textContent === 'Undo: b1 crashed'");
+  },
+
+  async "both futures have one clock, on a phone too"() {
+    for (const [width, height] of [[1280, 800], [390, 844]]) {
+      await browser.size(width, height);
+      await watch("#picture?both");
+      await run("goTo(length(), false)");
+      assert.deepEqual(await run("futures.map(({ told }) => told.textContent.match(/lost|safe/)[0])"), ["lost", "safe"]);
+      assert.ok(await run("$('picture').scrollWidth <= innerWidth && $('player').getBoundingClientRect().bottom <= innerHeight"), "it fits");
+      await picture(`both-${width}`);
+    }
+    await browser.size(1280, 800);
+  },
+
+  async "with reduced motion nothing starts, and each sentence shows its result"() {
+    await browser.call("Emulation.setEmulatedMedia", { features: [{ name: "prefers-reduced-motion", value: "reduce" }] });
+    await watch("");
+    const seen = (part) => run(`[...futures[0].svg.querySelectorAll("${part}")].filter((one) => getComputedStyle(one.parentNode).opacity > 0.9).length`);
+    assert.deepEqual([await run("isMoving"), await seen(".rec.hero")], [false, 0]);
+    await key("ArrowRight");
+    await key("ArrowRight");
+    assert.deepEqual([await seen(".rec.hero"), await seen(".arrow")], [2, 1], "Bob's order is in the shop and in the leader");
+    await browser.call("Emulation.setEmulatedMedia", { features: [] });
+  },
+
+  async "an address of another version is one sentence above the first picture"() {
+    await watch("#picture?speed=2");
+    await told("another version of Tribunal: this one does not know `speed=2`.");
+    await picture("another-version");
+  },
+
+  async "the way in leads through the book, whose search finds a page"() {
+    await watch("");
+    await run("document.querySelectorAll('#door a')[1].click()");
+    await until("document.querySelector('h1')?.textContent.includes('What is Kafka') && !document.getElementById('search').hidden");
+    const questions = { "my consumer reads twice": /03-|museum\/c[23]/, "which settings has a scenario": /scenario/, "how do I start": /quickstart|introduction|preface/, "what does healthy check": /checks/ };
+    for (const [question, page] of Object.entries(questions)) {
+      await key("Escape");
+      await key("/");
+      await run("document.activeElement.select()");
+      await browser.call("Input.insertText", { text: question });
+      await until(`document.querySelector("#search input").value === ${JSON.stringify(question)} && document.querySelector("#search a")`);
+      const found = await run("[...document.querySelectorAll('#search a')].slice(0, 3).map((link) => link.href.split('/book/')[1].split('#')[0])");
+      assert.ok(found.some((link) => page.test(link)), `${question}: ${found}`);
+    }
+    await picture("search");
+    await key("ArrowDown");
+    const chosen = await run("document.activeElement.href");
+    await key("Enter");
+    await until(`location.href === ${JSON.stringify(chosen)}`);
+  },
+
+  // It only measures. The story has three brokers and six partitions.
+  async "the picture is measured"() {
+    await watch("");
+    await until("performance.getEntriesByName('moves').length");
+    const first = await run("performance.getEntriesByName('moves')[0].startTime");
+    const rates = [];
+    for (const link of ["#picture/15-which-broker", "#picture?both"]) {
+      await watch(link);
+      rates.push(await run(`new Promise((done) => {
+        const from = performance.now();
+        const count = (frames) => (performance.now() - from < 3000 ? requestAnimationFrame(() => count(frames + 1)) : done(Math.round(frames / 3)));
+        count(0);
+      })`));
+    }
+    console.log(`  the first record moves after ${Math.round(first)} ms; ${rates[0]} frames a second, with two futures ${rates[1]}`);
+    assert.ok(first > 0 && rates.every((rate) => rate > 0));
   },
 
   // It only measures: a busy machine would fail a limit.

@@ -11,13 +11,13 @@ use tribunal::ids::{Offset, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal_tui::export::{Format, Shot, cast, moving, perfetto, time_of};
 use tribunal_tui::files;
-use tribunal_tui::scene::{Scene, SceneForm};
+use tribunal_tui::scene::{Focus, NoScene, Scene, SceneForm, Wanted};
 use tribunal_tui::screen::{self, Look, Model, ViewKind};
 
+use super::ExitVerdict;
 use super::problem::Problem;
 use super::source::{self, ScenarioOptions};
 use super::watch::{self, ColourChoice, ViewChoice};
-use super::{ExitVerdict, output};
 
 /// A longer recording would run for hours.
 const BEATS_MAX: usize = 2_000;
@@ -30,7 +30,7 @@ pub(crate) struct Export {
     #[arg(long, value_enum, default_value_t = ExportForm::Cast)]
     format: ExportForm,
     /// A moving picture for everybody, without the screen: records move between a shop, the machines and a warehouse, with a sentence for
-    /// each step. Follows the record that is lost, or one of the first.
+    /// each step. Follows a record that is lost, aborted, skipped, repeated or slow, else one of the first.
     #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
     scene: bool,
     /// The record that the picture follows, such as `orders-0@1`.
@@ -169,22 +169,15 @@ impl Export {
                 Some(Offset(offset))
             }
         };
-        let lost = recording.findings.iter().find(|finding| finding.is_violation && finding.name.ends_with("durable"));
-        let lost = lost.and_then(|finding| finding.place);
         let chosen = model.shown().and_then(|shown| shown.id).filter(|_| self.partition.is_some() || named.is_some());
-        let (partition, record) = match (chosen, lost) {
-            (Some(partition), lost) => (partition, named.or(lost.filter(|(of, _)| *of == partition).map(|(_, offset)| offset))),
-            (None, Some((partition, offset))) => (partition, Some(offset)),
-            (None, None) => {
-                let first = model.shown().and_then(|shown| shown.id);
-                (first.ok_or_else(|| Problem::new("this run has no partition"))?, None)
-            }
+        let wanted = match (chosen, named) {
+            (Some(partition), Some(offset)) => Wanted::Record(partition, offset),
+            (Some(partition), None) => Wanted::Partition(partition),
+            (None, _) if self.partition.is_some() || named.is_some() => return Err(Problem::new(NoScene::NoRecord.to_string())),
+            (None, _) => Wanted::Any,
         };
-        let scene = Scene::of(&recording.trace, partition, record, SceneForm::File).map_err(|why| Problem::new(why.to_string()))?;
-        if scene.left_out > 0 {
-            let count = output::count(scene.left_out as u64, "replica");
-            eprintln!("the picture has three machines, and {count} of the partition beside them");
-        }
+        let scene = Focus::of(&recording.trace, wanted).and_then(|focus| Scene::of(&recording.trace, &focus, SceneForm::File));
+        let scene = scene.map_err(|why| Problem::new(why.to_string()))?;
         self.write(&scene.svg)
     }
 

@@ -16,6 +16,7 @@ use tiny_http::{Header, Method, Request, Response, Server};
 use tribunal::scenario::embedded;
 use tribunal_tui::page::Page;
 use tribunal_tui::page::link::FrameLink;
+use tribunal_tui::page::picture::{self as moving, PICTURE, PictureRequest};
 use tribunal_tui::screen::ViewKind;
 use tribunal_tui::site;
 
@@ -27,8 +28,6 @@ use super::{ExitVerdict, output};
 
 /// A page asks at least once a minute.
 const IDLE_MINUTES: u64 = 5;
-/// The address of the moving picture in the page.
-const PICTURE: &str = "picture";
 /// Where the book is served.
 const BOOK: &str = "book/";
 /// Somebody who reads a chapter for a long time still wants to run its stories.
@@ -42,7 +41,7 @@ const WORKERS: usize = 4;
 /// Show a run in the browser, from this program.
 #[derive(Args, Debug)]
 pub(crate) struct Open {
-    /// A file, or the name of an embedded scenario such as 06-lost-ack; `picture` for the moving picture. Default: the list of them.
+    /// A file, or the name of an embedded scenario such as 06-lost-ack; `picture/06-lost-ack` for its moving picture. Default: the start page.
     scenario: Option<String>,
     /// The seed, as 0x2a17 or 10775; default: that of the scenario.
     #[arg(long, value_parser = source::seed)]
@@ -57,10 +56,16 @@ pub(crate) struct Open {
     /// The address of the page on a server, for "Copy link": that of this computer works for nobody else.
     #[arg(long, value_name = "URL", env = "TRIBUNAL_PAGE", value_parser = public_address)]
     public: Option<String>,
+    /// Print the HTML of the page instead of serving it, for `web/build`.
+    #[arg(long, hide = true)]
+    print_page: bool,
 }
 
 impl Open {
     pub(crate) fn execute(self) -> Result<ExitVerdict, Problem> {
+        if self.print_page {
+            return output::print(&html(self.public.as_deref()));
+        }
         let (page, link) = self.page()?;
         show(&page, &link, self.no_browser, self.public.as_deref())
     }
@@ -68,8 +73,13 @@ impl Open {
     /// The page as each tab finds it, and the fragment of its address. Errors: those of the scenario and its changes.
     fn page(&self) -> Result<(Page, String), Problem> {
         let Some(name) = &self.scenario else { return Ok((Page::default(), String::new())) };
-        if name == PICTURE && !Path::new(name).exists() {
-            return Ok((Page::default(), format!("#{PICTURE}")));
+        if name.split(['/', '?']).next() == Some(PICTURE) && !Path::new(name).exists() {
+            if let Some(story) = name.strip_prefix("picture/").and_then(|rest| rest.split('?').next()) {
+                source::find_with_seed(story)?;
+            }
+            moving::answer(&PictureRequest { address: name.clone(), is_narrow: false })
+                .map_err(|error| Problem::new(error.message))?;
+            return Ok((Page::default(), format!("#{name}")));
         }
         let (scenario, seed) = source::find_with_seed(name)?;
         self.changes.apply(scenario.clone())?;
@@ -121,7 +131,7 @@ fn show(page: &Page, path: &str, no_browser: bool, public: Option<&str>) -> Resu
     if !no_browser && let Err(error) = open::that_detached(&address) {
         output::line(&format!("No browser could be started ({error}): open the address yourself."))?;
     }
-    serve(&server, &Site { host: &host, public }, page)?;
+    serve(&server, &Site { host: &host, html: html(public) }, page)?;
     output::print("No browser has asked for the page: it has ended.")
 }
 
@@ -201,12 +211,16 @@ fn send(request: Request, answer: Answer) -> io::Result<()> {
 
 type Answer = Response<io::Cursor<Vec<u8>>>;
 
-/// The addresses of the page.
 struct Site<'a> {
-    /// On this computer.
+    /// The address of the page on this computer.
     host: &'a str,
-    /// On a server, for everybody.
-    public: Option<&'a str>,
+    html: String,
+}
+
+/// `public`: the address of the page on a server, for everybody.
+fn html(public: Option<&str>) -> String {
+    let own = "name=\"public-address\" content=\"";
+    moving::with_first_picture(&include_str!("../../page/index.html").replace(own, &format!("{own}{}", public.unwrap_or_default())))
 }
 
 fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -> Option<String>) -> Answer {
@@ -232,11 +246,7 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
                 None => plain(404, "The book has no such page."),
             }
         }
-        (Method::Get, "/", _) => {
-            let own = "name=\"public-address\" content=\"";
-            let page = include_str!("../../page/index.html");
-            file("text/html", &page.replace(own, &format!("{own}{}", site.public.unwrap_or_default())))
-        }
+        (Method::Get, "/", _) => file("text/html", &site.html),
         (Method::Get, "/course.js", _) => file("text/javascript", include_str!("../../page/course.js")),
         (Method::Get, "/picture.js", _) => file("text/javascript", include_str!("../../page/picture.js")),
         (Method::Get, "/page.js", _) => file("text/javascript", include_str!("../../page/page.js")),

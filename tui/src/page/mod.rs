@@ -22,11 +22,13 @@ pub mod rows;
 pub mod run;
 pub mod words;
 
+use std::collections::BTreeSet;
+
 use ratatui_core::layout::{Position, Rect, Size};
 use serde::{Deserialize, Serialize};
 use tribunal::Scenario;
 use tribunal::guide::Question;
-use tribunal::scenario::{Mistake, embedded};
+use tribunal::scenario::{FaultAction, FaultSpec, Mistake, embedded};
 use tribunal::time::Duration;
 
 use crate::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
@@ -34,7 +36,7 @@ use crate::screen::layout::SIZE_MIN;
 use crate::screen::model::{ScreenEffect, ScreenOverlay};
 use crate::screen::offers::offers;
 use crate::screen::{self, Model, ScreenMessage};
-use crate::stories::{first_sentence, groups};
+use crate::stories::{Choice, first_sentence, groups};
 use course::{CourseReply, CourseRequest};
 use link::{FrameLink, packed};
 use picture::{PictureReply, PictureRequest};
@@ -139,8 +141,19 @@ pub struct Button {
 pub struct StoryList {
     pub name: &'static str,
     pub about: &'static str,
-    /// Names and descriptions.
-    pub stories: Vec<(String, String)>,
+    pub stories: Vec<ListedStory>,
+}
+
+/// A story, with what its small picture shows.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct ListedStory {
+    pub name: String,
+    pub story: String,
+    pub producers: usize,
+    pub brokers: u16,
+    pub consumers: usize,
+    /// The kinds of its faults, a word each.
+    pub faults: Vec<&'static str>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -285,7 +298,12 @@ impl Page {
 
     fn open(&mut self, link: &str) -> Result<(), PageError> {
         // After an error the run before stays, so that the page has something to show.
-        self.model = Some(run::open(&FrameLink::parse(link)?, &mut self.texts)?);
+        let link = FrameLink::parse(link)?;
+        let mut model = run::open(&link, &mut self.texts)?;
+        if link.get("at").is_none() && link.get("moment").is_none() && model.fork.is_none() {
+            model.open_at_first_record();
+        }
+        self.model = Some(model);
         Ok(())
     }
 
@@ -426,9 +444,28 @@ fn stories() -> Vec<StoryList> {
     let group = |group: crate::stories::StoryGroup| StoryList {
         name: group.name,
         about: group.about,
-        stories: group.choices.into_iter().map(|choice| (choice.name, first_sentence(&choice.story).to_owned())).collect(),
+        stories: group.choices.into_iter().map(listed).collect(),
     };
     groups().into_iter().map(group).collect()
+}
+
+fn listed(choice: Choice) -> ListedStory {
+    let listed = ListedStory { story: first_sentence(&choice.story).to_owned(), name: choice.name, ..ListedStory::default() };
+    let Some(Ok(scenario)) = Scenario::embedded(&listed.name) else { return listed };
+    let word = |fault: &FaultSpec| match fault.action {
+        FaultAction::Crash { .. } => Some("crash"),
+        FaultAction::ShutDown { .. } | FaultAction::RollingRestart { .. } => Some("restart"),
+        FaultAction::Pause { .. } => Some("pause"),
+        FaultAction::Disk { .. } | FaultAction::LoseFile { .. } => Some("disk"),
+        FaultAction::Cut { .. } | FaultAction::Flap { .. } | FaultAction::Loss { .. } => Some("cut"),
+        FaultAction::Delay { .. } | FaultAction::Jitter { .. } => Some("delay"),
+        FaultAction::ClockJump { .. } => Some("clock"),
+        _ => None,
+    };
+    let others = [(!scenario.clocks.is_empty()).then_some("clock"), scenario.chaos.as_ref().map(|_| "chaos")];
+    let faults: BTreeSet<&str> = scenario.faults.iter().map(word).chain(others).flatten().collect();
+    let (producers, consumers) = (scenario.producers.len(), scenario.consumers.len());
+    ListedStory { producers, brokers: scenario.cluster.brokers, consumers, faults: faults.into_iter().collect(), ..listed }
 }
 
 /// The key for a name of the browser. `None`: it has no meaning.

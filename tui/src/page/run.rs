@@ -18,7 +18,7 @@ use crate::stories::suggestion;
 
 /// The most events of a run. With all indexes an event takes about 400 bytes, a page may have 2 GiB, and a run with a change that was tried
 /// stands beside the one without it.
-const EVENTS_MAX: u64 = 500_000;
+pub(super) const EVENTS_MAX: u64 = 500_000;
 
 /// The options of a link that decide about the run. The others choose a frame of it.
 const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "luck"];

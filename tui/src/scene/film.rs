@@ -5,13 +5,17 @@
 use std::fmt::Write as _;
 
 use super::cast::Cast;
-use super::moment::{FLIGHT, Flying, Seen, Spot};
+use super::moment::{FLIGHT, Flying, Node, Seen, Spot};
 use super::places::{Places, Point};
 use super::plan::{Flight, Plan, Span};
+use super::targets::links;
 
 /// How long the end stands before the picture begins again.
 const HOLD: i64 = 3_000;
 const FADE: i64 = 250;
+/// The room of a file for its sentence above the picture, and for what it leaves out below.
+const ABOVE: i64 = 60;
+const BELOW: i64 = 26;
 /// A record that falls out of its log, and how far.
 const FALL: (i64, i64) = (650, 46);
 /// A moving record is larger, in percent.
@@ -39,30 +43,28 @@ struct Film<'a> {
     places: &'a Places,
     plan: &'a Plan,
     cast: &'a Cast,
-    names: &'a [String],
     turns: Vec<i64>,
     pieces: Vec<Piece>,
 }
 
-/// The picture. With `says` its sentences stand above it; a page has them as a text of its own.
-pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, names: &[String], title: &str, says: bool) -> String {
-    let mut film = Film { places, plan, cast, names, turns: plan.turns(), pieces: Vec::new() };
+/// The picture. A file has its sentences above it and obeys a wish for less motion; a page does both itself.
+pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_file: bool) -> String {
+    let mut film = Film { places, plan, cast, turns: plan.turns(), pieces: Vec::new() };
     film.draw_ground();
     film.draw_links();
     film.draw_machines();
     film.draw_clients();
     plan.spans.iter().for_each(|span| film.draw_span(span));
-    plan.flights.iter().for_each(|flight| film.draw_flight(flight));
-    for sentence in plan.sentences.iter().filter(|_| says) {
-        let text = format!("<text class=\"say\" text-anchor=\"middle\">{}</text>", escaped(&sentence.text));
-        film.put_while(
-            6,
-            text,
-            (places.size.0 / 2, -22),
-            |time| if (sentence.from..sentence.until).contains(&time) { 100 } else { 0 },
-        );
+    plan.flights.iter().for_each(|flight| film.draw_flight(flight, !is_file));
+    if is_file {
+        let (middle, room) = (places.size.0 / 2, places.size.0 - 20);
+        for sentence in &plan.sentences {
+            let is_said = |time| shown((sentence.from..sentence.until).contains(&time));
+            film.put_while(6, fitted((0, 0), &sentence.text, "say", "middle", (27, room)), (middle, -22), is_said);
+        }
+        film.put(6, fitted((0, 0), &cast.left_out, "soft", "middle", (14, room)), (middle, places.size.1 + 20));
     }
-    film.write(title, if says { places.top } else { 0 })
+    film.write(title, is_file)
 }
 
 impl Film<'_> {
@@ -75,6 +77,10 @@ impl Film<'_> {
         let mut keys: Vec<Key> = Vec::new();
         for at in times {
             let now = opacity(at);
+            // A fade that has not ended yet ends here: keys must be in order.
+            if let Some(last) = keys.last_mut().filter(|last| last.opacity != now && last.at >= at) {
+                last.at = at - 1;
+            }
             let before = keys.last().map(|key| key.opacity);
             if before == Some(now) {
                 continue;
@@ -94,7 +100,8 @@ impl Film<'_> {
         let kafka = self.places.kafka;
         let (width, height) = (kafka.width, kafka.height);
         let name = if self.places.is_tall {
-            text(26 - width / 2, height / 2 - 16, "Kafka", "area", "start")
+            // Between the links to the readers and the machine below.
+            text(self.places.broker(1).x - 8 - kafka.middle().0, height / 2 - 12, "Kafka", "area", "end")
         } else {
             text(width / 2 - 20, 36 - height / 2, "Kafka", "area", "end")
         };
@@ -114,80 +121,71 @@ impl Film<'_> {
         }
     }
 
-    /// Only links that are in use: followers to their leader, clients to the leader.
+    /// Only links that are in use or cut.
     fn draw_links(&mut self) {
         let plan = self.plan;
-        for leader in 0..self.cast.brokers.len() {
-            let slot = Spot::Slot { broker: leader, record: 0 };
-            for other in self.cast.replicas.iter().copied().filter(|other| *other != leader) {
-                let line = path("link", self.places.link(slot, Spot::Slot { broker: other, record: 0 }));
-                self.put_while(0, line, (0, 0), |time| match plan.leads(leader, time) {
-                    false => 0,
-                    true if plan.is_cut(leader, other, time) || plan.is_down(leader, time) || plan.is_down(other, time) => 25,
-                    true => 100,
-                });
-            }
-            for client in [Some(Spot::Shop(0)), self.cast.warehouse.map(|_| Spot::Warehouse(0))].into_iter().flatten() {
-                let line = path("link", self.places.link(client, slot));
-                self.put_while(0, line, (0, 0), |time| match plan.leads(leader, time) {
-                    false => 0,
-                    true if plan.is_down(leader, time) => 25,
-                    true => 100,
-                });
-            }
+        for link in links(self.cast) {
+            self.put_while(0, path("link", &self.places.link(link.0, link.1)), (0, 0), |time| match plan.is_used(link, time) {
+                true if plan.works(link, time) => 100,
+                false if !plan.is_cut(link, time) => 0,
+                _ => 35,
+            });
         }
+    }
+
+    /// The empty slots of a machine with their offsets, around its middle.
+    fn slots(&self, broker: usize) -> String {
+        let middle = self.places.broker(broker).middle();
+        let slot = |(slot, offset): (usize, &tribunal::ids::Offset)| {
+            let (x, y) = self.places.point(Spot::Slot { broker, slot });
+            let (x, y) = (x - middle.0, y - middle.1);
+            let number = text(x, y + self.places.slot.1 / 2 + 11, &offset.to_string(), "tiny", "middle");
+            format!("<g transform=\"translate({x} {y})\">{}</g>{number}", card("slot", inner(self.places.slot), 7))
+        };
+        self.cast.offsets.iter().enumerate().map(slot).collect()
+    }
+
+    /// The name of a machine and a word about it, around its middle. `indent`: the room for a star.
+    fn heading(&self, broker: usize, indent: i64, word: &str, class: &str) -> String {
+        let area = self.places.broker(broker);
+        let top = 28 - area.height / 2;
+        text(14 + indent - area.width / 2, top, &self.cast.label(Node::Broker(broker)), &format!("name {class}"), "start")
+            + &text(area.width / 2 - 14, top, word, &format!("soft {class}"), "end")
     }
 
     fn draw_machines(&mut self) {
         let plan = self.plan;
-        for (broker, name) in self.names.iter().enumerate() {
+        for broker in 0..self.cast.brokers.len() {
             let area = self.places.broker(broker);
             let (middle, size) = (area.middle(), (area.width, area.height));
-            let (left, right, top) = (14 - size.0 / 2, size.0 / 2 - 14, 28 - size.1 / 2);
-            let slots: String = (0..super::cast::RECORDS)
-                .map(|record| {
-                    let (x, y) = self.places.point(Spot::Slot { broker, record });
-                    let place = (x - middle.0, y - middle.1);
-                    let number = text(place.0, place.1 + self.places.slot.1 / 2 + 11, &record.to_string(), "tiny", "middle");
-                    format!(
-                        "<g transform=\"translate({} {})\">{}</g>{number}",
-                        place.0,
-                        place.1,
-                        card("slot", inner(self.places.slot), 7)
-                    )
-                })
-                .collect();
-            let name = escaped(name);
-            let is_up = move |time| !plan.is_down(broker, time);
-            self.put(1, card("card", size, 10) + &slots, middle);
-            self.put_while(1, card("lead", size, 10), middle, |time| shown(is_up(time) && plan.leads(broker, time)));
-            let leads = text(left + 22, top, &name, "name", "start") + &text(right, top, "leader", "soft", "end");
-            self.put_while(1, leads, middle, |time| shown(is_up(time) && plan.leads(broker, time)));
-            let follows = text(left, top, &name, "name", "start")
-                + &text(right, top, if self.cast.replicas.contains(&broker) { "follower" } else { "no copy" }, "soft", "end");
-            self.put_while(1, follows, middle, |time| shown(is_up(time) && !plan.leads(broker, time)));
-            let off = card("card off", size, 10)
-                + &slots
-                + &text(left, top, &name, "name offtext", "start")
-                + &text(right, top, "✕ crashed", "offtext", "end");
-            self.put_while(1, off, middle, |time| shown(!is_up(time)));
-            let star = self.places.point(Spot::Star(broker));
-            self.put_while(3, STAR.to_owned(), star, |time| shown(is_up(time) && plan.leads(broker, time)));
+            let is_up = move |time| !plan.is_down(Node::Broker(broker), time);
+            let leads = move |time| shown(is_up(time) && plan.leads(broker, time));
+            self.put(1, card("card", size, 10) + &self.slots(broker), middle);
+            self.put_while(1, card("lead", size, 10) + &self.heading(broker, 22, "leader", ""), middle, leads);
+            let word = if self.cast.replicas.contains(&broker) { "follower" } else { "no copy" };
+            self.put_while(1, self.heading(broker, 0, word, ""), middle, |time| shown(is_up(time) && !plan.leads(broker, time)));
+            self.put_while(3, STAR.to_owned(), self.places.point(Spot::Star(broker)), leads);
         }
     }
 
     fn draw_clients(&mut self) {
-        let warehouse = self.cast.warehouse.map(|_| (self.places.warehouse, "Warehouse", "consumer", HOUSE));
-        for (area, name, role, icon) in [Some((self.places.shop, "Shop", "producer", BASKET)), warehouse].into_iter().flatten() {
-            let (x, y) = (14 - area.width / 2, -area.height / 2);
-            if self.places.is_tall {
-                let words = text(x, -2, name, "name", "start") + &text(x, 17, role, "soft", "start");
-                self.put(1, card("card", (area.width, area.height), 18) + &words, area.middle());
-                continue;
+        for client in [Node::Shop].into_iter().chain((0..self.cast.readers.len()).map(Node::Reader)) {
+            let (area, label) = (self.places.area(client), self.cast.label(client));
+            let (x, y) = (12 - area.width / 2, -area.height / 2);
+            let (baseline, room) = match (self.places.is_flat(client), self.places.is_tall) {
+                (true, _) => (-2, area.width * 25 / 100),
+                (false, true) => (y + 22, area.width * 35 / 100),
+                (false, false) => (y + 32, area.width - 64),
+            };
+            let mut svg = card("card", (area.width, area.height), 18);
+            svg += &fitted((x, baseline), &label, "name", "start", (if self.places.is_small { 17 } else { 20 }, room));
+            let icon =
+                [("Shop", BASKET), ("Warehouse", HOUSE)].into_iter().find(|(name, _)| *name == label && !self.places.is_tall);
+            if let Some((_, icon)) = icon {
+                let _ =
+                    write!(svg, "<path class=\"icon\" transform=\"translate({} {})\" d=\"{icon}\"/>", area.width / 2 - 44, y + 14);
             }
-            let icon = format!("<path class=\"icon\" transform=\"translate({} {})\" d=\"{icon}\"/>", area.width / 2 - 44, y + 14);
-            let words = text(x, y + 32, name, "name", "start") + &text(x, y + 52, role, "soft", "start");
-            self.put(1, card("card", (area.width, area.height), 18) + &words + &icon, area.middle());
+            self.put(1, svg, area.middle());
         }
     }
 
@@ -195,93 +193,92 @@ impl Film<'_> {
         if record == self.cast.followed { "hero" } else { "plain" }
     }
 
-    fn key(&self, record: usize) -> String {
-        self.cast.records.get(record).map(|record| escaped(&record.key)).unwrap_or_default()
+    fn key(&self, record: usize, class: &str, size: Point) -> String {
+        let key = self.cast.records.get(record).map_or("", |record| record.key.as_str());
+        fitted((0, 6), key, &format!("key {class}"), "middle", (if self.places.is_small { 14 } else { 17 }, size.0 - 6))
     }
 
     fn record(&self, record: usize, size: Point) -> String {
         let look = self.hero(record);
-        card(&format!("rec {look}"), size, 7) + &text(0, 6, &self.key(record), &format!("key {look}"), "middle")
+        card(&format!("rec {look}"), size, 7) + &self.key(record, look, size)
     }
 
     fn hole(&self, record: usize, size: Point) -> String {
-        card("hole", size, 7) + &text(0, 6, &self.key(record), "key ghost", "middle")
+        card("hole", size, 7) + &self.key(record, "ghost", size)
     }
 
     fn draw_span(&mut self, span: &Span) {
-        let plan = self.plan;
+        let (plan, places) = (self.plan, self.places);
         let is_seen = |time| shown(span.is_at(time));
-        match span.seen {
-            Seen::Record { broker, record } => {
-                let place = self.places.point(Spot::Slot { broker, record });
-                let svg = self.record(record, inner(self.places.slot));
-                self.put_while(2, svg, place, |time| match span.is_at(time) {
-                    false => 0,
-                    // The disk of a dead machine keeps it.
-                    true if plan.is_down(broker, time) => 55,
-                    true => 100,
-                });
+        let letters = if places.is_small { 12 } else { 14 };
+        // The disk of a dead machine keeps what it has.
+        let on = |node| move |time| if plan.is_down(node, time) { is_seen(time) * 55 / 100 } else { is_seen(time) };
+        match &span.seen {
+            &Seen::Record { broker, slot, record } => {
+                let place = places.point(Spot::Slot { broker, slot });
+                self.put_while(2, self.record(record, inner(places.slot)), place, on(Node::Broker(broker)));
                 if let Some(piece) = self.pieces.last_mut().filter(|_| span.falls) {
-                    piece.keys.retain(|key| key.at <= span.until);
-                    let down = (place.0, place.1 + FALL.1);
+                    piece.keys.retain(|key| key.at < span.until);
                     piece.keys.push(Key { at: span.until, place, size: 100, opacity: 100 });
-                    piece.keys.push(Key { at: span.until + FALL.0, place: down, size: 75, opacity: 0 });
+                    piece.keys.push(Key { at: span.until + FALL.0, place: (place.0, place.1 + FALL.1), size: 75, opacity: 0 });
                 }
             }
-            Seen::Hole { broker, record } => {
-                let svg = self.hole(record, inner(self.places.slot));
-                self.put_while(2, svg, self.places.point(Spot::Slot { broker, record }), is_seen);
+            &Seen::Hole { broker, slot, record } => {
+                self.put_while(2, self.hole(record, inner(places.slot)), places.point(Spot::Slot { broker, slot }), is_seen);
             }
-            Seen::Sent { record, note } => {
-                let svg = self.record(record, self.places.chip);
-                self.put_while(2, svg, self.places.point(Spot::Shop(record)), is_seen);
-                if !note.is_empty() {
-                    let (x, y) = self.places.point(Spot::Shop(record));
-                    let look = if note.starts_with('✓') { "note" } else { "soft" };
-                    self.put_while(2, text(0, 5, note, look, "start"), (x + self.places.chip.0 / 2 + 5, y), is_seen);
-                }
+            &Seen::Mark { broker, slot, word } => {
+                let svg = text(0, -places.slot.1 / 2 - 2, word, "tiny mark", "middle");
+                self.put_while(2, svg, places.point(Spot::Slot { broker, slot }), on(Node::Broker(broker)));
             }
-            Seen::Read { record, is_missing } => {
-                let place = self.places.point(Spot::Warehouse(record));
-                let svg = if is_missing { self.hole(record, self.places.chip) } else { self.record(record, self.places.chip) };
-                self.put_while(2, svg, place, is_seen);
-                if is_missing {
-                    self.put_while(
-                        2,
-                        text(0, 5, "missing", "soft", "start"),
-                        (place.0 + self.places.chip.0 / 2 + 5, place.1),
-                        is_seen,
-                    );
-                }
+            &Seen::Line { client, record, is_missing } => {
+                let svg = if is_missing { self.hole(record, places.chip) } else { self.record(record, places.chip) };
+                self.put_while(2, svg, places.point(Spot::Line(client, record)), on(client));
             }
-            Seen::Cut(one, other) => {
-                let [from, to] = self.places.link(Spot::Slot { broker: one, record: 0 }, Spot::Slot { broker: other, record: 0 });
-                self.put_while(3, GAP.to_owned(), (from.0.midpoint(to.0), from.1.midpoint(to.1)), is_seen);
+            Seen::Note { client, record, note } => {
+                let room = if places.is_small && places.is_flat(*client) { 64 } else { 104 };
+                let svg = fitted((places.chip.0 / 2 + 4, 5), note, "note", "start", (letters, room));
+                self.put_while(2, svg, places.point(Spot::Line(*client, *record)), on(*client));
             }
-            Seen::Down(_) | Seen::Leader(_) => {}
+            Seen::Status(client, status) => {
+                let area = places.area(*client);
+                let (place, anchor, room) = match (places.is_flat(*client), places.is_tall) {
+                    (true, _) => ((area.x + 12, area.middle().1 + 17), "start", area.width * 25 / 100),
+                    (false, true) => ((area.x + area.width - 12, area.y + 22), "end", area.width / 2),
+                    (false, false) => ((area.x + 12, area.y + 54), "start", area.width - 24),
+                };
+                self.put_while(2, fitted((0, 0), status, "soft", anchor, (letters, room)), place, is_seen);
+            }
+            &Seen::Down(node, word) => {
+                let area = places.area(node);
+                let svg = match node {
+                    Node::Broker(broker) => {
+                        card("card off", (area.width, area.height), 10)
+                            + &self.slots(broker)
+                            + &self.heading(broker, 0, word, "offtext")
+                    }
+                    _ => card("away", (area.width, area.height), 18),
+                };
+                self.put_while(1, svg, area.middle(), is_seen);
+            }
+            Seen::Cut(link) => self.put_while(3, GAP.to_owned(), places.middle_of(*link), is_seen),
+            Seen::Leader(_) => {}
         }
     }
 
-    /// What moves goes along the link between two areas. Its keys stand at equal times, and the places between them are far apart in the
-    /// middle of the way.
-    fn draw_flight(&mut self, flight: &Flight) {
-        let Flight { what, from, to, at } = *flight;
-        let ends = self.places.link(from, to);
-        let goes_along = !matches!(from, Spot::Controller);
-        let way: Vec<Point> = match (goes_along, to) {
-            (false, _) => vec![self.places.point(from), self.places.point(to)],
-            (true, Spot::Edge(_)) => vec![self.places.point(from), ends[0], ends[1]],
-            (true, _) => vec![self.places.point(from), ends[0], ends[1], self.places.point(to)],
-        };
+    /// What moves goes along the link between two boxes. Its keys stand at equal times, and the places between them are far apart in the
+    /// middle of the way. `has_arrow`: an arrow along the link stands in for it where a page shows no motion.
+    fn draw_flight(&mut self, flight: &Flight, has_arrow: bool) {
+        let Flight { what, from, to, is_lost, at } = *flight;
+        let link = from.node().zip(to.node()).map(|(from, to)| self.places.link(from, to)).unwrap_or_default();
+        let end = (!is_lost).then(|| self.places.point(to));
+        let way: Vec<Point> = [self.places.point(from)].into_iter().chain(link.iter().copied()).chain(end).collect();
         let (svg, grown) = match what {
-            Flying::Record { record, .. } => (self.record(record, inner(self.places.slot)), GROWN),
-            Flying::Answer(record) => {
-                let pill = card(&format!("ans {}", self.hero(record)), (86, 32), 16);
-                (pill + &text(0, 5, "✓ stored", "note", "middle"), GROWN)
+            Flying::Record(record) => (self.record(record, inner(self.places.slot)), GROWN),
+            Flying::Answer(record, word) => {
+                (card(&format!("ans {}", self.hero(record)), (86, 32), 16) + &text(0, 5, word, "note", "middle"), GROWN)
             }
             Flying::Star => (STAR.to_owned(), 190),
         };
-        let is_lost = matches!(what, Flying::Record { is_lost: true, .. });
         let mut keys = vec![Key { at: at - 1, place: self.places.point(from), size: 100, opacity: 0 }];
         for part in 0..=PARTS {
             // A record that nobody takes is there after two thirds of its time, and falls.
@@ -293,20 +290,25 @@ impl Film<'_> {
             let opacity = if falls { (PARTS - part) * 300 / PARTS } else { 100 };
             keys.push(Key { at: at + FLIGHT * part / PARTS, place, size: if is_inside { grown } else { 100 }, opacity });
         }
-        keys.push(Key { at: at + FLIGHT + 1, place: keys.last().map_or((0, 0), |key| key.place), size: 100, opacity: 0 });
-        if let (true, Flying::Record { record, .. } | Flying::Answer(record)) = (goes_along, what) {
-            let glow = |at, opacity| Key { at, place: (0, 0), size: 100, opacity };
-            let keys = vec![glow(at, 0), glow(at + FADE, 100), glow(at + FLIGHT - FADE, 100), glow(at + FLIGHT, 0)];
-            self.pieces.push(Piece { layer: 0, svg: path(&format!("trail {}", self.hero(record)), ends), keys });
+        // It stays while what it becomes fades in.
+        keys.extend(keys.last().copied().map(|last| Key { at: at + FLIGHT + FADE, opacity: 0, ..last }));
+        if let (false, Flying::Record(record) | Flying::Answer(record, _)) = (link.is_empty(), what) {
+            let (look, key) = (self.hero(record), |at, opacity| Key { at, place: (0, 0), size: 100, opacity });
+            let keys = vec![key(at, 0), key(at + FADE, 100), key(at + FLIGHT - FADE, 100), key(at + FLIGHT, 0)];
+            self.pieces.push(Piece { layer: 0, svg: path(&format!("trail {look}"), &link), keys });
+            if let Some(said) = self.plan.sentences.iter().find(|sentence| has_arrow && at < sentence.until) {
+                let keys = vec![key(said.from, 0), key(said.from + 1, 100), key(said.until - 1, 100), key(said.until, 0)];
+                self.pieces.push(Piece { layer: 4, svg: path(&format!("arrow {look}"), &with_head(link)), keys });
+            }
         }
         self.pieces.push(Piece { layer: 5, svg, keys });
     }
 
-    fn write(self, title: &str, top: i64) -> String {
+    fn write(self, title: &str, is_file: bool) -> String {
         let whole = self.plan.length + HOLD;
         let (mut layers, mut css) = (vec![String::new(); 7], String::new());
         for (number, piece) in self.pieces.iter().enumerate() {
-            let Some(last) = piece.keys.last() else { continue };
+            let Some(last) = piece.keys.last().filter(|_| piece.keys.iter().any(|key| key.opacity > 0)) else { continue };
             let moves = piece.keys.len() > 1;
             let id = format!("p{number}");
             let named = if moves { format!(" id=\"{id}\"") } else { String::new() };
@@ -326,22 +328,19 @@ impl Film<'_> {
             }
         }
         let told: Vec<String> = self.plan.sentences.iter().map(|sentence| escaped(&sentence.text)).collect();
+        let mut motion = format!("g[id]{{animation:{whole}ms linear infinite}}\n{css}");
+        let (width, mut height, mut top, mut ground) = (self.places.size.0, self.places.size.1 + 4, 0, String::new());
+        if is_file {
+            motion = format!("@media (prefers-reduced-motion:no-preference){{{motion}}}");
+            (top, height) = (-ABOVE, height + ABOVE + if self.cast.left_out.is_empty() { 0 } else { BELOW });
+            ground = format!("<rect y=\"{top}\" width=\"100%\" height=\"100%\" fill=\"var(--ground)\"/>\n");
+        }
         format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\"{} viewBox=\"0 {} {} {}\" role=\"img\">\n<title>{}</title>\n<desc>{}</desc>\n<style>\n{LOOK}\
-             @media (prefers-reduced-motion:no-preference){{g[id]{{animation:{whole}ms linear infinite}}\n{css}}}\n</style>\n\
-             {}{}</svg>\n",
-            if self.places.is_tall { " class=\"tall\"" } else { "" },
-            -top,
-            self.places.size.0,
-            self.places.size.1 + top + 4,
+            "<svg xmlns=\"http://www.w3.org/2000/svg\"{} viewBox=\"0 {top} {width} {height}\" role=\"img\">\n<title>{}</title>\n\
+             <desc>{}</desc>\n<style>\n{LOOK}{motion}\n</style>\n{ground}{}</svg>\n",
+            if self.places.is_small { " class=\"small\"" } else { "" },
             escaped(title),
             told.join(" "),
-            // A page has its own ground.
-            if top > 0 {
-                format!("<rect y=\"-{top}\" width=\"100%\" height=\"100%\" fill=\"var(--ground)\"/>\n")
-            } else {
-                String::new()
-            },
             layers.concat()
         )
     }
@@ -390,16 +389,40 @@ fn card(class: &str, (width, height): Point, round: i64) -> String {
     format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"{round}\"/>")
 }
 
-/// `words` are escaped already.
 fn text(x: i64, y: i64, words: &str, class: &str, anchor: &str) -> String {
-    format!("<text x=\"{x}\" y=\"{y}\" class=\"{class}\" text-anchor=\"{anchor}\">{words}</text>")
+    format!("<text x=\"{x}\" y=\"{y}\" class=\"{}\" text-anchor=\"{anchor}\">{}</text>", class.trim_end(), escaped(words))
 }
 
-fn path(class: &str, [from, to]: [Point; 2]) -> String {
-    format!("<path class=\"{class}\" d=\"M{} {}L{} {}\"/>", from.0, from.1, to.0, to.1)
+/// A text that is pressed into its room if it may be wider. The reader's font is unknown: this reckons with a wide one.
+fn fitted((x, y): Point, words: &str, class: &str, anchor: &str, (letter, room): (i64, i64)) -> String {
+    let hundredths = |sign: char| match sign {
+        ' ' | '.' | ',' | ':' | '’' | 'i' | 'l' | 'j' => 35,
+        'f' | 'r' | 't' | '-' => 47,
+        'm' | 'w' | 'M' | 'W' => 100,
+        _ if sign.is_ascii() => 69,
+        _ => 95,
+    };
+    let is_wider = words.chars().map(hundredths).sum::<i64>() * letter / 100 > room;
+    let svg = text(x, y, words, class, anchor);
+    if is_wider { svg.replacen('>', &format!(" textLength=\"{room}\" lengthAdjust=\"spacingAndGlyphs\">"), 1) } else { svg }
 }
 
-pub(super) fn escaped(text: &str) -> String {
+fn path(class: &str, way: &[Point]) -> String {
+    let corners: Vec<String> = way.iter().map(|(x, y)| format!("{x} {y}")).collect();
+    format!("<path class=\"{class}\" d=\"M{}\"/>", corners.join("L"))
+}
+
+/// A way that ends in the head of an arrow.
+fn with_head(mut way: Vec<Point>) -> Vec<Point> {
+    if let [.., from, tip] = *way {
+        let long = ((tip.0 - from.0).pow(2) + (tip.1 - from.1).pow(2)).isqrt().max(1);
+        let (x, y) = ((from.0 - tip.0) * 14 / long, (from.1 - tip.1) * 14 / long);
+        way.extend([(tip.0 + x - y * 2 / 3, tip.1 + y + x * 2 / 3), tip, (tip.0 + x + y * 2 / 3, tip.1 + y - x * 2 / 3)]);
+    }
+    way
+}
+
+fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 

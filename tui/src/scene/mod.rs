@@ -1,11 +1,13 @@
-//! The moving picture: records move between a shop, three machines and a warehouse, as they do in a run, one sentence at a time.
+//! The moving picture: records move between a producer, three machines and consumers, as they do in a run, one sentence at a time.
 //!
 //! | to understand | read |
 //! |---|---|
+//! | which records it follows | `survey` |
 //! | who and what the picture has | `cast` |
-//! | what happens, in sentences | `moment` |
+//! | what happens, in sentences | `moment` · `teller` |
 //! | when it is seen | `plan` |
 //! | where it stands, and how it is drawn | `places` · `film` |
+//! | what can be clicked | `targets` |
 //!
 //! Invariant: what is seen at a time follows from the plan and that time alone.
 
@@ -14,17 +16,23 @@ mod film;
 mod moment;
 mod places;
 mod plan;
+mod survey;
+mod targets;
+mod teller;
+#[cfg(test)]
+mod tests;
 
-use tribunal::ids::{Offset, TopicPartition};
+use tribunal::ids::{Digest, Offset, TopicPartition};
 use tribunal::time::Instant;
 use tribunal::trace::Trace;
 
 use cast::Cast;
+use moment::Moment;
 pub use places::Area;
+use places::Places;
 use plan::Plan;
-
-/// A longer picture is watched by nobody.
-const SENTENCES_MAX: usize = 40;
+use survey::Survey;
+pub use targets::{SceneTarget, TargetKind};
 
 /// Where a picture is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,8 +41,34 @@ pub enum SceneForm {
     File,
     /// In a page, which says them.
     Page,
-    /// The same on a phone.
+    /// In one half of a page.
+    Half,
+    /// On a phone.
     Phone,
+}
+
+/// What a picture is asked to show.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Wanted<'a> {
+    /// The record of the run that has most to tell: one that is lost, aborted, skipped, repeated or slow.
+    #[default]
+    Any,
+    /// The same within a topic.
+    Topic(&'a str),
+    Partition(TopicPartition),
+    Record(TopicPartition, Offset),
+}
+
+/// The records of a picture. It also holds for another future of the same scenario.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Focus {
+    partition: TopicPartition,
+    /// In the order in which they are sent.
+    records: Vec<Digest>,
+    followed: usize,
+    /// The topics of the run that somebody writes to, and that of the records.
+    pub topics: Vec<String>,
+    pub topic: String,
 }
 
 /// A sentence of a picture.
@@ -43,9 +77,15 @@ pub struct SceneSentence {
     pub text: String,
     /// In milliseconds of the picture.
     pub from: i64,
+    /// From here on it only waits for the other future.
+    pub rests: i64,
     pub until: i64,
     /// The time in the run.
     pub at: Instant,
+    /// For a ruler: a word if it is a fault or an election, else empty.
+    pub word: &'static str,
+    /// The picture at its end, in words.
+    pub state: String,
 }
 
 /// A picture of a run, as an SVG file without scripts.
@@ -56,133 +96,121 @@ pub struct Scene {
     pub title: String,
     /// What it says, in order.
     pub sentences: Vec<SceneSentence>,
-    /// The machines and where they stand, in units of the picture.
-    pub machines: Vec<(String, Area)>,
-    pub size: (i64, i64),
-    /// The replicas of the partition that there was no room for.
-    pub left_out: usize,
+    pub targets: Vec<SceneTarget>,
+    /// What the run has and the picture has no room for, in sentences. Empty: nothing.
+    pub left_out: String,
 }
 
 /// Why a run has no picture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoScene {
-    /// Nobody writes to the partition.
+    /// Nobody writes to what is wanted.
     NoRecord,
-    /// More happens to the record than a picture can tell.
-    TooLong { sentences: usize },
+    /// No client's record was stored at that offset.
+    NoOffset(Offset),
 }
 
 impl std::fmt::Display for NoScene {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::NoRecord => f.write_str("no client writes to this partition, so nothing moves"),
-            Self::TooLong { sentences } => {
-                write!(f, "the picture would have {sentences} sentences, and {SENTENCES_MAX} are too many already")
-            }
+            Self::NoRecord => f.write_str("no client writes a record there, so nothing moves"),
+            Self::NoOffset(offset) => write!(f, "no record of a client has the offset {offset} there"),
         }
     }
 }
 
 impl std::error::Error for NoScene {}
 
-impl Scene {
-    /// The way of a record through a partition. Without a record it is one of the first that are written.
+impl Focus {
+    /// A record, and the one that its producer has sent to the partition before it, which shows what is usual.
     ///
     /// # Errors
     ///
-    /// Nothing is written, or too much happens.
-    pub fn of(trace: &Trace, partition: TopicPartition, record: Option<Offset>, form: SceneForm) -> Result<Self, NoScene> {
-        let names = trace.names();
-        let cast = Cast::of(&trace.events, partition, record).ok_or(NoScene::NoRecord)?;
-        let (moments, leader) = moment::moments(&trace.events, &names, &cast);
-        let plan = Plan::of(&moments, leader);
-        if plan.sentences.len() > SENTENCES_MAX {
-            return Err(NoScene::TooLong { sentences: plan.sentences.len() });
-        }
-        let followed = cast.records.get(cast.followed).map(cast::ShownRecord::order).unwrap_or_default();
-        let brokers: Vec<String> = cast.brokers.iter().map(|broker| names.process(*broker).into_owned()).collect();
-        let places = if form == SceneForm::Phone { &places::TALL } else { &places::WIDE };
-        let title = format!("Where did {followed} go?");
-        let svg = film::film(places, &plan, &cast, &brokers, &title, form == SceneForm::File);
-        let told = |plan::Sentence { text, from, until, at }| SceneSentence { text, from, until, at };
-        let machines = brokers.into_iter().enumerate().map(|(index, name)| (name, places.broker(index))).collect();
-        let sentences = plan.sentences.into_iter().map(told).collect();
-        Ok(Self { svg, title, sentences, machines, size: places.size, left_out: cast.left_out })
+    /// There is no such record.
+    pub fn of(trace: &Trace, wanted: Wanted<'_>) -> Result<Self, NoScene> {
+        let (survey, names) = (Survey::of(&trace.events), trace.names());
+        let main = match wanted {
+            Wanted::Any => survey.notable(|_| true),
+            Wanted::Topic(topic) => survey.notable(|partition| names.topic(partition.topic) == topic),
+            Wanted::Partition(wanted) => survey.notable(|partition| partition == wanted),
+            Wanted::Record(partition, offset) => {
+                let is_there = |life: &&survey::Life| life.id.0 == partition && life.stored.iter().any(|(_, at, _)| *at == offset);
+                Some(survey.lives.iter().find(is_there).ok_or(NoScene::NoOffset(offset))?)
+            }
+        };
+        let main = main.ok_or(NoScene::NoRecord)?;
+        let earlier = survey.lives.iter().take_while(|life| life.id != main.id);
+        let before = earlier.filter(|life| (life.id.0, life.producer) == (main.id.0, main.producer)).last();
+        let records: Vec<Digest> = before.into_iter().chain([main]).map(|life| life.id.1).collect();
+        let is_written = |topic| survey.lives.iter().any(|life| life.id.0.topic == topic);
+        let topics = names.topics().filter(|(topic, _)| is_written(*topic)).map(|(_, name)| name.to_owned()).collect();
+        let topic = names.topic(main.id.0.topic).into_owned();
+        Ok(Self { partition: main.id.0, followed: records.len() - 1, records, topics, topic })
+    }
+
+    /// The same records, of which the one at this place is followed, from 0. `None`: there are not so many.
+    #[must_use]
+    pub fn following(self, followed: usize) -> Option<Self> {
+        (followed < self.records.len()).then_some(Self { followed, ..self })
+    }
+
+    #[must_use]
+    pub fn followed(&self) -> usize {
+        self.followed
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use tribunal::Scenario;
-    use tribunal::event::{ClientFact, Fact};
-    use tribunal::scenario::LESSONS;
-
-    use super::*;
-
-    fn scene(scenario: &Scenario, record: Option<Offset>) -> Result<Scene, NoScene> {
-        let trace = tribunal::run(scenario, scenario.seed).trace.expect("it was kept");
-        let written = trace.events.iter().find_map(|event| match &event.fact {
-            Fact::Client(ClientFact::SendInvoked { partition, .. }) => Some(*partition),
-            _ => None,
-        });
-        Scene::of(&trace, written.unwrap_or_default(), record, SceneForm::File)
+impl Scene {
+    /// The way of the records through a run.
+    ///
+    /// # Errors
+    ///
+    /// The followed record is not sent in this run.
+    pub fn of(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, NoScene> {
+        let (cast, moments) = told(trace, focus)?;
+        Ok(Self::drawn(&cast, &Plan::of(&moments), form))
     }
 
-    fn bobs_order(acks: &str) -> Scene {
-        let (_, text) = tribunal::scenario::embedded("06-lost-ack").expect("it is embedded");
-        let text = text.replace("key = \"a\"", "key = \"Alice\"").replace("key = \"E\"", "key = \"Bob\"");
-        let text = text.replace("acks = \"1\"", &format!("acks = \"{acks}\""));
-        let scenario = Scenario::read(&text, "bob.toml").expect("it is well formed");
-        scene(&scenario, None).expect("it has a picture")
+    /// Two futures under one clock: what both have at the same time begins together.
+    ///
+    /// # Errors
+    ///
+    /// The followed record is not sent in one of them.
+    pub fn beside([one, other]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], NoScene> {
+        let (one, other) = (told(one, focus)?, told(other, focus)?);
+        let [first, second] = Plan::together(&one.1, &other.1);
+        Ok([Self::drawn(&one.0, &first, form), Self::drawn(&other.0, &second, form)])
     }
 
-    #[test]
-    fn the_picture_tells_what_became_of_an_order() {
-        let lost = bobs_order("1");
-        let said = |scene: &Scene| scene.sentences.iter().map(|sentence| sentence.text.clone()).collect::<Vec<_>>();
-        assert_eq!(
-            said(&lost),
-            [
-                "A shop sends Alice’s order to b3. b1 and b2 copy it.",
-                "The network breaks: b3 is alone.",
-                "The shop sends Bob’s order to b3.",
-                "b3 answers “stored”. But it has the only copy.",
-                "b3 crashes, with the only copy.",
-                "b1 becomes the leader. It never got Bob’s order.",
-                "b3 comes back. It still has Bob’s order.",
-                "But it must match the new leader: it deletes Bob’s order.",
-                "Bob’s order is lost. The shop was told “stored”.",
-            ]
-        );
-        let safe = bobs_order("all");
-        assert_eq!(said(&safe).last().map(String::as_str), Some("Bob’s order is safe, on 3 machines."));
-        for scene in [lost, safe] {
-            assert!(scene.svg.len() < 100_000 && !scene.svg.contains("<script"), "{} bytes", scene.svg.len());
+    fn drawn(cast: &Cast, plan: &Plan, form: SceneForm) -> Self {
+        let places = Places::of(form, cast.readers.len());
+        let title = format!("Where did {} go?", cast.words([cast.followed]));
+        let sentence = |plan::Sentence { text, from, rests, until, at, word }| SceneSentence {
+            text,
+            from,
+            rests,
+            until,
+            at,
+            word,
+            state: targets::described(plan, cast, until - 1),
+        };
+        Self {
+            svg: film::film(&places, plan, cast, &title, form == SceneForm::File),
+            title,
+            sentences: plan.sentences.iter().cloned().map(sentence).collect(),
+            targets: targets::targets(&places, plan, cast),
+            left_out: cast.left_out.clone(),
         }
     }
+}
 
-    #[test]
-    fn keys_of_users_stay_text() {
-        let text = r#"
-            name = "keys"
-            duration = "2s"
-            cluster = { brokers = 1 }
-            topics = [{ name = "orders" }]
-            producers = [{ id = "p1", topic = "orders", send = [{ at = "1s", key = "<b>&\"", value = "1" }] }]
-        "#;
-        let scene = scene(&Scenario::read(text, "keys.toml").expect("it is well formed"), None).expect("it has a picture");
-        assert!(scene.svg.contains("&lt;b&gt;&amp;&quot;") && !scene.svg.contains("<b>"));
+fn told(trace: &Trace, focus: &Focus) -> Result<(Cast, Vec<Moment>), NoScene> {
+    let survey = Survey::of(&trace.events);
+    let mut cast = Cast::of(&trace.events, trace.names(), &survey, focus).ok_or(NoScene::NoRecord)?;
+    let (moments, untold) = teller::moments(&trace.events, &survey, &cast);
+    if untold > 0 {
+        let steps = if untold == 1 { "step is" } else { "steps are" };
+        cast.left_out = format!("{} {untold} {steps} not told.", cast.left_out).trim_start().to_owned();
     }
-
-    #[test]
-    fn every_lesson_has_a_picture_or_says_why_not() {
-        let mut without = Vec::new();
-        for (name, _) in LESSONS {
-            let scenario = Scenario::embedded(name).expect("it is embedded").expect("it is well formed");
-            if let Err(why) = scene(&scenario, None) {
-                without.push(format!("{name}: {why}"));
-            }
-        }
-        assert!(without.is_empty(), "{without:#?}");
-    }
+    Ok((cast, moments))
 }

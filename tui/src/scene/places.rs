@@ -1,11 +1,14 @@
 //! Where everything stands, in units of the picture: a triangle of machines between the shop and the warehouse, so that any two have a
 //! straight link past the third. Machines never change places.
 
-use super::moment::Spot;
+use serde::Serialize;
+
+use super::SceneForm;
+use super::moment::{Link, Node, Spot};
 
 pub(super) type Point = (i64, i64);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Area {
     pub x: i64,
     pub y: i64,
@@ -18,6 +21,10 @@ impl Area {
         Self { x, y, width, height }
     }
 
+    pub(super) fn around((x, y): Point, (width, height): Point) -> Self {
+        Self::new(x - width / 2, y - height / 2, width, height)
+    }
+
     pub(super) fn middle(self) -> Point {
         (self.x + self.width / 2, self.y + self.height / 2)
     }
@@ -28,120 +35,186 @@ impl Area {
 pub(super) struct Places {
     /// The shop stands above Kafka, and not beside it.
     pub(super) is_tall: bool,
-    /// The picture below its sentence, and the room above it for that.
+    /// Its letters are smaller.
+    pub(super) is_small: bool,
+    /// The picture, without its sentence.
     pub(super) size: Point,
-    pub(super) top: i64,
     /// A record in a log, and in a client's list.
     pub(super) slot: Point,
     pub(super) chip: Point,
     pub(super) kafka: Area,
-    pub(super) shop: Area,
-    pub(super) warehouse: Area,
     pub(super) controller: Area,
+    shop: Area,
+    /// The first has the room of both if there is no second.
+    readers: [Area; 2],
+    has_two_readers: bool,
     brokers: [Area; 3],
 }
 
-/// The shop, Kafka and the warehouse beside each other.
-pub(super) const WIDE: Places = Places {
+/// The shop, Kafka and the readers beside each other.
+const WIDE: Places = Places {
     is_tall: false,
+    is_small: false,
     size: (1_200, 600),
-    top: 60,
     slot: (91, 58),
-    chip: (60, 36),
+    chip: (68, 36),
     kafka: Area::new(254, 3, 702, 594),
     shop: Area::new(4, 204, 204, 192),
-    warehouse: Area::new(992, 204, 204, 192),
-    controller: Area::new(484, 289, 104, 34),
+    readers: [Area::new(992, 94, 204, 192), Area::new(992, 326, 204, 192)],
+    has_two_readers: true,
+    controller: Area::new(830, 552, 104, 34),
     brokers: [Area::new(284, 42, 290, 134), Area::new(640, 239, 290, 134), Area::new(284, 436, 290, 134)],
 };
 
 /// Below each other, for a phone.
-pub(super) const TALL: Places = Places {
+const TALL: Places = Places {
     is_tall: true,
-    size: (374, 560),
-    top: 64,
+    is_small: true,
+    size: (374, 532),
     slot: (51, 42),
-    chip: (46, 32),
-    kafka: Area::new(2, 114, 370, 324),
+    chip: (50, 32),
+    kafka: Area::new(2, 94, 370, 298),
     shop: Area::new(2, 2, 370, 62),
-    warehouse: Area::new(2, 496, 370, 62),
-    controller: Area::new(151, 273, 72, 26),
-    brokers: [Area::new(7, 144, 162, 112), Area::new(106, 316, 162, 112), Area::new(205, 144, 162, 112)],
+    readers: [Area::new(2, 422, 181, 108), Area::new(191, 422, 181, 108)],
+    has_two_readers: true,
+    controller: Area::new(151, 232, 72, 26),
+    brokers: [Area::new(7, 110, 162, 112), Area::new(106, 272, 162, 112), Area::new(205, 110, 162, 112)],
+};
+
+/// The same for one of two futures.
+const HALF: Places = Places {
+    is_small: false,
+    size: (610, 532),
+    slot: (80, 42),
+    chip: (68, 32),
+    kafka: Area::new(2, 94, 606, 298),
+    shop: Area::new(2, 2, 606, 62),
+    readers: [Area::new(2, 422, 298, 108), Area::new(310, 422, 298, 108)],
+    controller: Area::new(269, 232, 72, 26),
+    brokers: [Area::new(14, 110, 250, 112), Area::new(180, 272, 250, 112), Area::new(346, 110, 250, 112)],
+    ..TALL
 };
 
 impl Places {
+    pub(super) fn of(form: SceneForm, readers: usize) -> Self {
+        let mut places = match form {
+            SceneForm::File | SceneForm::Page => WIDE,
+            SceneForm::Half => HALF,
+            SceneForm::Phone => TALL,
+        };
+        if readers < 2 {
+            let [first, _] = places.readers;
+            let only = if places.is_tall { Area { y: first.y, ..places.shop } } else { Area { x: first.x, ..places.shop } };
+            (places.readers, places.has_two_readers) = ([only; 2], false);
+            if places.is_tall {
+                places.size.1 = only.y + only.height + 2;
+            }
+        }
+        places
+    }
+
     pub(super) fn broker(&self, index: usize) -> Area {
         self.brokers.get(index).copied().unwrap_or(self.controller)
     }
 
-    fn area(&self, spot: Spot) -> Area {
-        match spot {
-            Spot::Slot { broker, .. } | Spot::Star(broker) | Spot::Edge(broker) => self.broker(broker),
-            Spot::Shop(_) | Spot::Note(_) => self.shop,
-            Spot::Warehouse(_) => self.warehouse,
-            Spot::Controller => self.controller,
+    pub(super) fn area(&self, node: Node) -> Area {
+        match node {
+            Node::Broker(broker) => self.broker(broker),
+            Node::Shop => self.shop,
+            Node::Reader(reader) => self.readers.get(reader).copied().unwrap_or(self.controller),
         }
+    }
+
+    /// Whether a client's records stand beside its name, and not below it.
+    pub(super) fn is_flat(&self, client: Node) -> bool {
+        self.is_tall && (client == Node::Shop || !self.has_two_readers)
     }
 
     /// The middle of a place.
     pub(super) fn point(&self, spot: Spot) -> Point {
-        let area = self.area(spot);
-        let Area { x, y, width, height } = area;
-        let line = |record: usize| {
-            let record = i64::try_from(record).unwrap_or(0);
-            if self.is_tall { (x + 149 + record * 119, area.middle().1) } else { (x + 46, y + 92 + record * 48) }
-        };
+        let number = |index: usize| i64::try_from(index).unwrap_or(0);
         match spot {
-            Spot::Slot { record, .. } => {
-                let record = i64::try_from(record).unwrap_or(0);
-                (x + (width - 3 * self.slot.0) / 2 + self.slot.0 * record + self.slot.0 / 2, y + height - 18 - self.slot.1 / 2)
+            Spot::Slot { broker, slot } => {
+                let Area { x, y, width, height } = self.broker(broker);
+                (
+                    x + (width - 3 * self.slot.0) / 2 + self.slot.0 * number(slot) + self.slot.0 / 2,
+                    y + height - 18 - self.slot.1 / 2,
+                )
             }
-            Spot::Shop(record) | Spot::Warehouse(record) => line(record),
-            Spot::Note(record) => {
-                let (x, y) = line(record);
-                (x + self.chip.0 / 2 + if self.is_tall { 34 } else { 51 }, y)
+            Spot::Line(client, record) => {
+                let Area { x, y, width, height } = self.area(client);
+                match (self.is_flat(client), self.is_tall) {
+                    (true, _) => (x + width * 38 / 100 + number(record) * width * 33 / 100, y + height / 2),
+                    (false, true) => (x + 12 + self.chip.0 / 2, y + 48 + number(record) * 37),
+                    (false, false) => (x + 14 + self.chip.0 / 2, y + 92 + number(record) * 48),
+                }
             }
-            Spot::Star(_) => (x + 20, y + 22),
-            Spot::Controller | Spot::Edge(_) => area.middle(),
+            Spot::Note(client, record) => {
+                let (x, y) = self.point(Spot::Line(client, record));
+                (x + self.chip.0 / 2 + if self.is_small { 20 } else { 45 }, y)
+            }
+            Spot::Star(broker) => (self.broker(broker).x + 20, self.broker(broker).y + 22),
+            Spot::Controller => self.controller.middle(),
+            Spot::Whole(node) => self.area(node).middle(),
         }
     }
 
-    /// The ends of the line between the areas of two places.
-    pub(super) fn link(&self, from: Spot, to: Spot) -> [Point; 2] {
+    /// The corners of the line from one box to another.
+    pub(super) fn link(&self, from: Node, to: Node) -> Vec<Point> {
         match (from, to) {
-            (Spot::Shop(_) | Spot::Note(_), _) => self.of_client(self.shop, true, self.area(to)),
-            (Spot::Warehouse(_), _) => self.of_client(self.warehouse, false, self.area(to)),
-            (_, Spot::Shop(_) | Spot::Note(_) | Spot::Warehouse(_)) => {
-                let [start, end] = self.link(to, from);
-                [end, start]
-            }
-            _ => [edge(self.area(from), self.area(to)), edge(self.area(to), self.area(from))],
+            (Node::Broker(_), Node::Broker(_)) => vec![edge(self.area(from), self.area(to)), edge(self.area(to), self.area(from))],
+            (Node::Broker(_), _) => self.link(to, from).into_iter().rev().collect(),
+            _ if self.is_tall => self.link_from_above_or_below(from, self.area(to)),
+            _ => self.link_from_beside(from, self.area(to)),
         }
     }
 
-    /// A client's line begins at its side, or above or below it, and ends at the side of the machine.
-    fn of_client(&self, client: Area, is_first: bool, machine: Area) -> [Point; 2] {
-        let ((x, y), (machine_x, machine_y)) = (client.middle(), machine.middle());
-        if self.is_tall {
-            // Past the machine below, if there is one between them.
-            let x = match () {
-                () if is_first || (machine_x - self.size.0 / 2).abs() < 5 => machine_x,
-                () if machine_x < self.size.0 / 2 => machine.x + 12,
-                () => machine.x + machine.width - 12,
-            };
-            return if is_first {
-                [(x, client.y + client.height), (x, machine.y)]
-            } else {
-                [(x, client.y), (x, machine.y + machine.height)]
-            };
-        }
-        let side = if is_first { machine.x } else { machine.x + machine.width };
-        let start = if (machine_y - y).abs() < 20 {
-            (if is_first { client.x + client.width } else { client.x }, machine_y)
-        } else {
-            (if is_first { x + 30 } else { x - 30 }, if machine_y < y { client.y } else { client.y + client.height })
+    /// Where a cut of a link is marked: in the middle of its longest part.
+    pub(super) fn middle_of(&self, link: Link) -> Point {
+        let way = self.link(link.0, link.1);
+        let parts = way.iter().zip(way.iter().skip(1));
+        let longest = parts.max_by_key(|(from, to)| (from.0 - to.0).abs() + (from.1 - to.1).abs());
+        longest.map(|(from, to)| (from.0.midpoint(to.0), from.1.midpoint(to.1))).unwrap_or_default()
+    }
+
+    fn link_from_above_or_below(&self, client: Node, machine: Area) -> Vec<Point> {
+        let (area, middle) = (self.area(client), machine.middle().0);
+        let Node::Reader(reader) = client else { return vec![(middle, area.y + area.height), (middle, machine.y)] };
+        // Past the machine below, and each reader on a line of its own.
+        let second = i64::from(reader > 0);
+        let x = match () {
+            () if (middle - self.size.0 / 2).abs() < 5 => middle - 30 + 60 * second,
+            () if middle < self.size.0 / 2 => machine.x + 12 + 20 * second,
+            () => machine.x + machine.width - 32 + 20 * second,
         };
-        [start, (side, machine_y)]
+        let end = (x, machine.y + machine.height);
+        if (area.x + 10..area.x + area.width - 10).contains(&x) {
+            return vec![(x, area.y), end];
+        }
+        let (own, lane) = (area.middle().0, area.y - 15);
+        vec![(own, area.y), (own, lane), (x, lane), end]
+    }
+
+    fn link_from_beside(&self, client: Node, machine: Area) -> Vec<Point> {
+        let area = self.area(client);
+        let ((x, y), machine_y) = (area.middle(), machine.middle().1);
+        let is_shop = client == Node::Shop;
+        let side = if is_shop { machine.x } else { machine.x + machine.width };
+        if let (Node::Reader(reader), true) = (client, self.has_two_readers) {
+            // Between Kafka and the readers, so that it passes no other machine.
+            let (lane, end) = if reader == 0 { (area.x - 12, machine_y - 16) } else { (area.x - 24, machine_y + 16) };
+            let lane = if machine_y > self.size.1 * 2 / 3 { 2 * area.x - 36 - lane } else { lane };
+            if (area.y + 14..area.y + area.height - 14).contains(&end) {
+                return vec![(area.x, end), (side, end)];
+            }
+            return vec![(area.x, y), (lane, y), (lane, end), (side, end)];
+        }
+        let start = if (machine_y - y).abs() < 20 {
+            (if is_shop { area.x + area.width } else { area.x }, machine_y)
+        } else {
+            (if is_shop { x + 30 } else { x - 30 }, if machine_y < y { area.y } else { area.y + area.height })
+        };
+        vec![start, (side, machine_y)]
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use tribunal::event::Fact;
+use tribunal::event::{ClientFact, Event, Fact, LogFact};
 use tribunal::ids::{Offset, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::View;
@@ -274,6 +274,17 @@ impl Model {
         let trouble = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
         let before_trouble = trouble.and_then(|trouble| self.recording.beat_before(*trouble));
         if let Some(step) = before_trouble.or_else(|| fold::before_opening(self.recording.events())) {
+            self.opening = step;
+            self.move_to(step);
+        }
+    }
+
+    /// Begins at the first record in a log instead, if the logs are still empty: who comes by a link decides at a glance.
+    pub fn open_at_first_record(&mut self) {
+        let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
+        let events = self.recording.events();
+        let mut after_send = events.iter().skip_while(|event| !matches!(event.fact, Fact::Client(ClientFact::SendInvoked { .. })));
+        if let Some(step) = after_send.find(is_record).map(|event| event.step).filter(|step| *step > self.cursor) {
             self.opening = step;
             self.move_to(step);
         }

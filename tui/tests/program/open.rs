@@ -104,7 +104,10 @@ fn a_file_is_opened_and_a_mistake_is_reported_before_there_is_a_page() {
 fn the_moving_picture_has_an_address_and_runs_what_its_reader_chooses() {
     let program = Program::start(&["picture"]);
     assert_eq!(program.fragment.trim_start_matches('#'), "picture");
-    let ask = |acks: bool| program.ask(&format!("{{\"do\":\"picture\",\"about\":{{\"waits-for-all\":{acks},\"copies\":3}}}}"));
+    let ask = |is_all: bool| {
+        let acks = if is_all { "all" } else { "1" };
+        program.ask(&format!("{{\"do\":\"picture\",\"about\":{{\"address\":\"picture?acks={acks}\"}}}}"))
+    };
     assert!(ask(false).contains("Bob’s order is lost"), "{}", ask(false));
     assert!(ask(true).contains("Bob’s order is safe"), "{}", ask(true));
 }

@@ -1,0 +1,199 @@
+//! The moving picture on the page: "Where did Bob's order go?" or another story, run again with whatever the reader has switched and
+//! struck.
+
+mod address;
+#[cfg(test)]
+mod tests;
+
+use serde::{Deserialize, Serialize};
+use tribunal::Scenario;
+use tribunal::event::Event;
+use tribunal::scenario::embedded;
+use tribunal::sim::host::{RunOptions, Session};
+use tribunal::trace::{Recorder, Trace};
+
+use super::PageError;
+use super::link::FrameLink;
+use super::run::EVENTS_MAX;
+use crate::scene::{Focus, Scene, SceneForm, SceneTarget, Wanted};
+use address::foreign;
+pub use address::{PICTURE, PictureChoice, Strike};
+
+/// The lesson `06-lost-ack` with people instead of its keys.
+const BOBS_ORDER: &str = "book/scenarios/bobs-order";
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields)]
+pub struct PictureRequest {
+    /// The fragment of the page's address.
+    pub address: String,
+    /// Whether the picture is for a narrow screen.
+    #[serde(default)]
+    pub is_narrow: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct PictureReply {
+    pub title: String,
+    /// What the address says.
+    pub choice: PictureChoice,
+    /// The names of the other futures that can be chosen.
+    pub rules: Vec<String>,
+    pub topics: Vec<String>,
+    pub topic: String,
+    /// The place of the followed record, from 0.
+    pub followed: usize,
+    pub left_out: String,
+    /// One, or two of equal length.
+    pub futures: Vec<PictureFuture>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct PictureFuture {
+    pub svg: String,
+    pub sentences: Vec<PictureSentence>,
+    pub targets: Vec<SceneTarget>,
+}
+
+/// See [`crate::scene::SceneSentence`].
+#[derive(Clone, Debug, Serialize)]
+pub struct PictureSentence {
+    pub text: String,
+    pub from: i64,
+    pub rests: i64,
+    pub until: i64,
+    /// In microseconds of the run.
+    pub at: u64,
+    pub word: &'static str,
+    pub state: String,
+    /// The fragment that shows this moment on the screen of the engineers.
+    pub inside: String,
+}
+
+type Settings = Vec<(String, String)>;
+
+/// Runs the story with the reader's choices, and draws it.
+///
+/// # Errors
+///
+/// The address names nothing that this version has, or its run has no picture.
+pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
+    let choice = PictureChoice::parse(&request.address)?;
+    let name = choice.story.as_deref().unwrap_or(BOBS_ORDER);
+    let (name, text) = embedded(name).ok_or_else(|| foreign(&format!("the story `{name}`")))?;
+    let story = Scenario::read(text, name)?;
+    let rules = rules(&story, &choice);
+    let copies = choice.copies.map(|copies| ("topic.orders.replication-factor".to_owned(), copies.to_string()));
+    let as_written: Settings = copies.into_iter().collect();
+    let mut futures = vec![as_written.clone()];
+    if let Some(rule) = choice.rule {
+        let (_, changes) = rules.get(rule - 1).ok_or_else(|| foreign(&format!("`rule={rule}`")))?;
+        futures.truncate(usize::from(choice.both));
+        futures.push([as_written, changes.clone()].concat());
+    }
+    // The story as it is written decides which records are followed, so that they stay the same whatever the reader does.
+    let original = record(&story)?;
+    let focus = focus(&original, &choice)?;
+    let run = |settings: &Settings| match settings.is_empty() && choice.strikes.is_empty() {
+        true => Ok(None),
+        false => record(&changed(&story, settings, &choice.strikes)?).map(Some),
+    };
+    let runs = futures.iter().map(run).collect::<Result<Vec<_>, PageError>>()?;
+    let traces: Vec<&Trace> = runs.iter().map(|run| run.as_ref().unwrap_or(&original)).collect();
+    let form = |wide| if request.is_narrow { SceneForm::Phone } else { wide };
+    let scenes = match traces.as_slice() {
+        [one, other] => Scene::beside([one, other], &focus, form(SceneForm::Half)).map(Vec::from),
+        _ => traces.iter().map(|trace| Scene::of(trace, &focus, form(SceneForm::Page))).collect(),
+    };
+    let scenes = scenes.map_err(|_| "In this future the record is never sent, so there is no picture.".to_owned())?;
+    let (title, left_out) = scenes.first().map(|first| (first.title.clone(), first.left_out.clone())).unwrap_or_default();
+    let futures = scenes.into_iter().zip(&futures).map(|(scene, settings)| future(scene, &inside(name, settings, &choice.strikes)));
+    Ok(PictureReply {
+        title,
+        rules: rules.into_iter().map(|(name, _)| name).collect(),
+        followed: focus.followed(),
+        topics: focus.topics,
+        topic: focus.topic,
+        left_out,
+        futures: futures.collect(),
+        choice,
+    })
+}
+
+/// The other futures of a story, by their names.
+fn rules(story: &Scenario, choice: &PictureChoice) -> Vec<(String, Settings)> {
+    if choice.story.is_none() {
+        return vec![("acks=all".to_owned(), vec![("producer.p1.acks".to_owned(), "all".to_owned())])];
+    }
+    story.rules.iter().map(|rule| (rule.name.clone(), rule.set.clone())).collect()
+}
+
+fn focus(trace: &Trace, choice: &PictureChoice) -> Result<Focus, String> {
+    let focus = Focus::of(trace, choice.topic.as_deref().map_or(Wanted::Any, Wanted::Topic)).map_err(|_| match &choice.topic {
+        Some(topic) => foreign(&format!("a topic `{topic}` with records")),
+        None => "No client writes a record in this story, so it has no picture.".to_owned(),
+    })?;
+    match choice.follow {
+        Some(number) => focus.following(number - 1).ok_or_else(|| foreign(&format!("`follow={number}`"))),
+        None => Ok(focus),
+    }
+}
+
+fn changed(story: &Scenario, settings: &Settings, strikes: &[Strike]) -> Result<Scenario, PageError> {
+    let mut scenario = story.with_settings(settings)?;
+    for strike in strikes {
+        let unknown = || foreign(&format!("`{}@{}`", strike.ends.join(","), strike.at));
+        scenario = scenario.with_fault(&strike.fault()).map_err(|_| unknown())?;
+    }
+    Ok(scenario)
+}
+
+/// Only the events: a picture needs no checks and no indexes.
+fn record(scenario: &Scenario) -> Result<Trace, PageError> {
+    let mut session = Session::new(scenario, &RunOptions::of(scenario.seed));
+    let mut recorder = Recorder::new(true);
+    while session.turn(&mut |event: &Event, source| recorder.observe(event, source)) {
+        if u64::from(session.world().next_step().0) > EVENTS_MAX {
+            return Err(PageError::new(format!("This run has more than {EVENTS_MAX} events: `tribunal export --scene` draws it.")));
+        }
+    }
+    Ok(recorder.into_trace())
+}
+
+/// The same run on the screen of the engineers.
+fn inside(story: &str, settings: &Settings, strikes: &[Strike]) -> FrameLink {
+    let settings = settings.iter().map(|(key, value)| ("set".to_owned(), format!("{key}={value}")));
+    let faults = strikes.iter().map(|strike| ("fault".to_owned(), strike.fault()));
+    FrameLink { story: story.to_owned(), options: settings.chain(faults).collect() }
+}
+
+fn future(scene: Scene, run: &FrameLink) -> PictureFuture {
+    let sentences = scene.sentences.into_iter().map(|sentence| PictureSentence {
+        inside: run.clone().with("at", sentence.at.to_string()).to_string(),
+        text: sentence.text,
+        from: sentence.from,
+        rests: sentence.rests,
+        until: sentence.until,
+        at: sentence.at.0,
+        word: sentence.word,
+        state: sentence.state,
+    });
+    PictureFuture { svg: scene.svg, sentences: sentences.collect(), targets: scene.targets }
+}
+
+/// The HTML of the page with the first picture in it, wide and narrow, so that it moves before any engine is there. Its sentences stand
+/// there for a browser without scripts.
+///
+/// # Panics
+///
+/// Bob's order has no picture.
+#[must_use]
+pub fn with_first_picture(html: &str) -> String {
+    let [wide, narrow] = [false, true]
+        .map(|is_narrow| answer(&PictureRequest { address: PICTURE.to_owned(), is_narrow }).expect("Bob's order has a picture"));
+    let sentences = wide.futures.iter().flat_map(|future| &future.sentences);
+    let list: String = sentences.map(|sentence| format!("<li>{}</li>", sentence.text)).collect();
+    // Within a script element `</` could end it.
+    let json = serde_json::to_string(&[wide, narrow]).expect("a reply has only texts and numbers").replace("</", "<\\/");
+    html.replace("<!-- first sentences -->", &list).replace("<!-- first picture -->", &json)
+}

@@ -1,0 +1,77 @@
+//! What the pictures of the lessons say.
+
+use tribunal::Scenario;
+use tribunal::scenario::LESSONS;
+
+use super::*;
+
+fn trace(scenario: &Scenario) -> Trace {
+    tribunal::run(scenario, scenario.seed).trace.expect("it was kept")
+}
+
+fn scene(trace: &Trace, wanted: Wanted<'_>) -> Scene {
+    Scene::of(trace, &Focus::of(trace, wanted).expect("a record is written"), SceneForm::File).expect("it has a picture")
+}
+
+fn lesson(name: &str) -> Trace {
+    trace(&Scenario::embedded(name).expect("it is embedded").expect("it is well formed"))
+}
+
+fn said(scene: &Scene) -> Vec<&str> {
+    scene.sentences.iter().map(|sentence| sentence.text.as_str()).collect()
+}
+
+#[test]
+fn the_picture_tells_what_became_of_an_order() {
+    let lost = scene(&lesson("book/scenarios/bobs-order"), Wanted::Any);
+    assert_eq!(
+        said(&lost),
+        [
+            "A shop sends Alice’s order to b3. b1 and b2 copy it.",
+            "The network breaks: b3 is alone.",
+            "The shop sends Bob’s order to b3.",
+            "b3 answers “stored”. But it has the only copy.",
+            "b3 crashes, with the only copy.",
+            "b1 becomes the leader. It never got Bob’s order.",
+            "b3 comes back. It still has Bob’s order.",
+            "But it must match the new leader: it deletes Bob’s order.",
+            "Bob’s order is lost. The shop was told “stored”.",
+        ]
+    );
+    assert_eq!(
+        lost.sentences.get(5).map(|elected| elected.state.as_str()),
+        Some("b1 leads and has Alice’s order. b2 has Alice’s order. b3 is down and has Alice’s and Bob’s orders.")
+    );
+    assert!(lost.left_out.is_empty() && lost.svg.len() < 100_000 && !lost.svg.contains("<script"), "{} bytes", lost.svg.len());
+}
+
+#[test]
+fn keys_of_users_stay_text() {
+    let text = r#"
+        name = "keys"
+        duration = "2s"
+        cluster = { brokers = 1 }
+        topics = [{ name = "orders" }]
+        producers = [{ id = "p1", topic = "orders", send = [{ at = "1s", key = "<b>&\"", value = "1" }] }]
+    "#;
+    let scene = scene(&trace(&Scenario::read(text, "keys.toml").expect("it is well formed")), Wanted::Any);
+    assert!(scene.svg.contains("&lt;b&gt;&amp;&quot;") && !scene.svg.contains("<b>"));
+}
+
+#[test]
+fn a_large_run_shows_the_topic_that_is_asked_for_and_says_so() {
+    let run = lesson("01-one-log");
+    assert!(scene(&run, Wanted::Topic("payments")).left_out.starts_with("The run is larger. This is payments-"));
+    assert_eq!(Focus::of(&run, Wanted::Topic("nothing")), Err(NoScene::NoRecord));
+}
+
+#[test]
+fn every_lesson_has_a_picture_that_ends_with_what_became_of_its_record() {
+    let mut ends = String::new();
+    for (name, _) in LESSONS {
+        let scene = scene(&lesson(name), Wanted::Any);
+        assert!(scene.sentences.len() > 1, "{name}");
+        ends += &format!("{name}: {}\n", said(&scene).last().unwrap_or(&""));
+    }
+    insta::assert_snapshot!(ends);
+}
