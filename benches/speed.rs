@@ -1,4 +1,4 @@
-//! The measurements in the README: `cargo bench --bench speed`, or one of them with `-- storm`, `memory`, `clone`, `jumps` or
+//! The measurements of the book: `cargo bench --bench speed`, or one of them with `-- storm`, `memory`, `clone`, `jumps` or
 //! `cost`. None of them fails when it is slow, since the times depend on the machine.
 //!
 //! On Linux rates are per second of CPU time of the thread, which depends less on other work of the machine. Wall time is printed

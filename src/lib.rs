@@ -96,7 +96,7 @@
 //!
 //! * `examples/` has two programs: `lost_records` finds a seed that loses a record, `own_check` a crash that makes a service
 //!   process an order twice.
-//! * [`ScenarioBuilder`] has the most important parts of a scenario. `scenarios/README.md` describes all others by example.
+//! * [`ScenarioBuilder`] has the most important parts of a scenario. `book/src/scenario-format.md` describes all others by example.
 //!   [`Scenario::load`] reads a file, [`Scenario::embedded`] one of the scenarios in the program.
 //! * [`CLAIMS`] lists the checks, [`Fact`] the events.
 //! * [`sim::host::Session`] can stop a run at any time, fork it and continue; [`trace`] has views of the cluster, causes and

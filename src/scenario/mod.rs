@@ -1,7 +1,7 @@
 //! Scenarios: what a run is made of. A strict reader makes them from TOML, a builder from code.
 //!
 //! [`Scenario::read`] turns a text into a [`Scenario`] with all defaults filled in, or into the first [`Mistake`] with its place
-//! and a suggestion. `scenarios/README.md` describes the format by example.
+//! and a suggestion. `book/src/scenario-format.md` describes the format by example.
 //!
 //! | folder | content |
 //! |---|---|

@@ -14,7 +14,7 @@ const WRITES: [(&str, bool); 4] = [
     ("acks = \"0\"", false),
     ("\"transactional.id\" = \"ID\", \"transaction.timeout.ms\" = 3000", true),
 ];
-/// When a consumer commits. See `commit` in `scenarios/README.md`.
+/// When a consumer commits. See `commit` in `book/src/scenario-format.md`.
 const COMMITS: [&str; 5] = ["after", "each", "auto", "after-async", "before"];
 const PROTOCOLS: [&str; 2] = ["classic", "consumer"];
 

@@ -1,4 +1,4 @@
-//! The format as documented: every example of scenarios/README.md is read, and the JSON Schema agrees with the reader.
+//! The format as documented: every example of its page in the book is read, and the JSON Schema agrees with the reader.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,8 @@ const HEAD: &str = "name = \"snippet\"\nduration = \"4s\"\n[cluster]\nbrokers = 
 
 /// The examples of the page, as whole files.
 fn examples() -> Vec<(String, String)> {
-    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/README.md")).expect("the page is there");
+    let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../book/src/scenario-format.md"))
+        .expect("the page is there");
     let mut examples = Vec::new();
     for (number, block) in page.split("```toml").skip(1).enumerate() {
         let (kind, rest) = block.split_once('\n').expect("a block has lines");

@@ -1,6 +1,6 @@
 //! The limits of a whole scenario. Those of single keys are in `tables`.
 //!
-//! A scenario within the limits runs on a developer's machine. `scenarios/README.md` lists them.
+//! A scenario within the limits runs on a developer's machine. `book/src/scenario-format.md` lists them.
 
 use crate::controller::CLUSTER_PARTITIONS_MAX;
 use crate::scenario::format::document::ReadTable;

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 mod excerpts;
 mod glossary;
 mod museum;
+mod reference;
 use excerpts::{CHAPTERS, Excerpt};
 use glossary::glossary;
 use museum::museum;
@@ -60,16 +61,14 @@ fn the_page_of_keys_is_made_from_the_program_s_table() {
     report(&wrong);
 }
 
-/// The moving picture of the README and of chapter 6: how an acknowledged record is lost, in ten seconds.
+/// The moving picture of chapter 6: how an acknowledged record is lost, in ten seconds.
 /// The other outputs are made without colours, which a picture needs.
 const PICTURE: &str = "export 06-lost-ack --format svg --color always --seconds 10 --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
 
 #[test]
 fn the_moving_picture_shows_the_run() {
-    for page in ["README.md", "book/src/06-lost-ack.md"] {
-        let text = fs::read_to_string(root().join(page)).expect("a page");
-        assert!(text.contains("pictures/lost-ack.svg)"), "{page} does not show the picture");
-    }
+    let page = fs::read_to_string(book().join("06-lost-ack.md")).expect("a page");
+    assert!(page.contains("pictures/lost-ack.svg)"), "chapter 6 does not show the picture");
     let mut wrong = Vec::new();
     compare(&book().join("pictures/lost-ack.svg"), &text(&tribunal(PICTURE)), &mut wrong);
     report(&wrong);
@@ -90,23 +89,6 @@ fn the_pictures_of_moving_records_are_those_of_their_runs() {
         assert!(text_of_page.contains(&format!("{picture})")), "{page} does not show {picture}");
         compare(&book().join(picture), &text(&tribunal(&format!("export {run} --scene"))), &mut wrong);
     }
-    report(&wrong);
-}
-
-/// The README shows the same verdict as chapter 6, between `<!-- verdict -->` and `<!-- /verdict -->`.
-#[test]
-fn the_readme_s_verdict_is_the_program_s() {
-    let path = root().join("README.md");
-    let readme = fs::read_to_string(&path).expect("there is a README");
-    let (before, rest) = readme.split_once("<!-- verdict -->").expect("the README shows a verdict");
-    let (_, after) = rest.split_once("<!-- /verdict -->").expect("the README's verdict ends with <!-- /verdict -->");
-    let verdict = excerpts().into_iter().find(|excerpt| excerpt.file == "06-verdict.txt").expect("chapter 6 shows the verdict");
-    let wanted = format!(
-        "{before}<!-- verdict -->\n```text\n{}```\n<!-- /verdict -->{after}",
-        make(&verdict).expect("the verdict has its lines")
-    );
-    let mut wrong = Vec::new();
-    compare(&path, &wanted, &mut wrong);
     report(&wrong);
 }
 
@@ -237,7 +219,8 @@ fn a_chapter_is_short() {
     for (page, text) in pages() {
         // Without what it shows: each block has a comment and two fences besides.
         let lines = filled(&text, |_, _| String::new()).lines().count() - 3 * shows(&text).len();
-        assert!(page == "glossary.md" || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
+        let is_for_looking_up = ["glossary.md", "scenario-format.md"].contains(&page.as_str());
+        assert!(is_for_looking_up || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
     }
 }
 

@@ -18,7 +18,7 @@ pub fn glossary() -> String {
     ];
     let all = Fact::glossary();
     let mut page = format!(
-        "# Glossary: every fact that can happen\n\n\
+        "# Events: every fact that can happen\n\n\
          A run is a list of facts, and this is every fact there is: {} of them. Checks, the screen, `explain` and this book \
          know\nthese and nothing else of a broker. The page is made from the source (`src/model/event/mod.rs`); each sentence stands \
          above its\nfact there. In italics: what the fact tells besides its step, its time, its process and its cause.\n",

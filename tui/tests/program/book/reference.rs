@@ -1,0 +1,97 @@
+//! The pages for looking things up are complete: their lists are those of the program, and what they name is there.
+
+use std::fs;
+use std::process::Command;
+
+use tribunal::check::CLAIMS;
+
+use super::{book, code_spans, compare, files_below, links, report, root, text};
+
+#[test]
+fn the_page_of_checks_has_every_claim() {
+    let mut table = String::from("| check | its claim | cases that test it |\n|---|---|---|\n");
+    for claim in CLAIMS {
+        table += &format!("| `{}` | {} | {} |\n", claim.name, claim.sentence, claim.needs);
+    }
+    compare_table("checks.md", &table);
+}
+
+#[test]
+fn the_page_of_commands_has_every_command_and_option() {
+    let table = format!("| command | what it does | options |\n|---|---|---|\n{}", rows_below(&[]));
+    assert!(table.contains("| `learn next` |") && table.contains("`--seed`"), "the help was not understood:\n{table}");
+    compare_table("commands.md", &table);
+}
+
+/// A row for each command below this one, and for those below them.
+fn rows_below(command: &[&str]) -> String {
+    let mut rows = String::new();
+    let list = help(command);
+    for line in list.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty()) {
+        let (name, sentence) = line.trim().split_once(' ').expect("a command has a sentence");
+        if name == "help" {
+            continue;
+        }
+        let below = [command, &[name]].concat();
+        let options: Vec<String> = help(&below).lines().filter_map(option_of).map(|option| format!("`{option}`")).collect();
+        rows += &format!("| `{}` | {} | {} |\n", below.join(" "), sentence.trim(), options.join(" "));
+        rows += &rows_below(&below);
+    }
+    rows
+}
+
+/// The option that a line of the help explains: `--output` of `  -o, --output <FILE>  Where to write it`.
+fn option_of(line: &str) -> Option<&str> {
+    let is_option = line.starts_with("  -") || line.starts_with("      --");
+    line.split_whitespace().take(2).find(|word| is_option && word.starts_with("--") && *word != "--help")
+}
+
+fn help(command: &[&str]) -> String {
+    text(&Command::new(env!("CARGO_BIN_EXE_tribunal")).args(command).arg("-h").env("NO_COLOR", "1").output().expect("it was built"))
+}
+
+/// The table stands between `<!-- table -->` and `<!-- /table -->`.
+fn compare_table(page: &str, table: &str) {
+    let path = book().join(page);
+    let there = fs::read_to_string(&path).expect("a page");
+    let (before, rest) = there.split_once("<!-- table -->").expect("the page has a table");
+    let (_, after) = rest.split_once("<!-- /table -->").expect("the table ends");
+    let mut wrong = Vec::new();
+    compare(&path, &format!("{before}<!-- table -->\n{table}\n<!-- /table -->{after}"), &mut wrong);
+    report(&wrong);
+}
+
+#[test]
+fn the_index_of_the_museum_has_every_exhibit() {
+    let index = fs::read_to_string(book().join("museum/README.md")).expect("a page");
+    let listed = links(&index);
+    for file in files_below(&root().join("scenarios/museum"), "toml") {
+        let page = format!("{}.md", file.file_stem().expect("a file has a name").to_string_lossy());
+        assert!(listed.contains(&page), "no symptom leads to {page}");
+    }
+}
+
+#[test]
+fn the_links_outside_the_book_lead_to_files() {
+    for page in ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "scenarios/README.md", "tests/README.md"] {
+        let path = root().join(page);
+        let folder = path.parent().expect("a file has a folder");
+        for target in links(&fs::read_to_string(&path).expect("a page")) {
+            let file = target.split('#').next().unwrap_or_default();
+            assert!(target.starts_with("https://") || folder.join(file).exists(), "{page} links to {target}, which is not there");
+        }
+    }
+}
+
+#[test]
+fn every_folder_of_kafka_names_its_tests_and_they_are_there() {
+    for file in files_below(&root().join("src/kafka"), "rs") {
+        let source = fs::read_to_string(&file).expect("a source file is text");
+        assert!(!file.ends_with("mod.rs") || source.contains("//! Tests: "), "the head of {} has no `Tests:`", file.display());
+        let comments: Vec<&str> = source.lines().filter(|line| line.trim_start().starts_with("//")).collect();
+        for code in code_spans(&comments.join("\n")) {
+            let is_path = ["tests/", "scenarios/", "rdkafka/"].iter().any(|folder| code.starts_with(folder));
+            assert!(!is_path || root().join(&code).exists(), "{} names {code}, which is not there", file.display());
+        }
+    }
+}
