@@ -52,8 +52,8 @@ pub(crate) struct Run {
     /// Print every step that `watch` stops at, and fold none.
     #[arg(long, conflicts_with_all = ["quiet", "json"])]
     steps: bool,
-    /// Print the table of checks on a terminal, too, where a screen has only their number.
-    #[arg(long, conflicts_with_all = ["quiet", "json"])]
+    /// Print the long form on a terminal, too, as into a file: more events, and the table of checks.
+    #[arg(long, visible_alias = "long", conflicts_with_all = ["quiet", "json"])]
     checks: bool,
     /// Warnings count as failures.
     #[arg(long)]

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 mod excerpts;
 mod glossary;
 mod museum;
+mod quotes;
 mod reference;
 use excerpts::{CHAPTERS, Excerpt};
 use glossary::glossary;
@@ -33,15 +34,18 @@ fn every_output_in_the_book_is_what_the_program_prints() {
             Ok(output) => {
                 assert!(output.lines().count() <= LINES_PER_EXCERPT, "{} is longer than anybody reads", excerpt.file);
                 assert!(!output.contains("```"), "{} would end its block", excerpt.file);
-                made.insert(excerpt.file.into_owned(), output);
+                made.insert(excerpt.file.to_string(), (quotes::prompt(&excerpt), output));
             }
             Err(missing) => wrong.push(missing),
         }
     }
     for (page, text) in pages() {
         // Without an excerpt the page keeps what it shows, and the excerpt is reported.
-        let wanted =
-            filled(&text, |name, shown| made.get(name).cloned().or_else(|| code(name)).unwrap_or_else(|| shown.to_owned()));
+        let wanted = filled(&text, |name, shown| match made.get(name) {
+            Some((prompt, output)) if shown.starts_with(quotes::PROMPT) => format!("{prompt}\n{output}"),
+            Some((_, output)) => output.clone(),
+            None => code(name).unwrap_or_else(|| shown.to_owned()),
+        });
         compare(&book().join(&page), &wanted, &mut wrong);
     }
     report(&wrong);
@@ -159,7 +163,9 @@ fn every_command_shown_is_accepted() {
     for (page, text) in pages() {
         let outputs = shows(&text).into_iter().filter(|(name, _)| !name.contains('/'));
         let lines: Vec<String> = outputs.flat_map(|(_, output)| output.lines().map(str::to_owned).collect::<Vec<_>>()).collect();
-        let again = lines.iter().filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
+        // A prompt is the command of the output, which has run already.
+        let printed = lines.iter().filter(|line| !line.starts_with(quotes::PROMPT));
+        let again = printed.filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
         commands.extend(again.filter(|command| command.starts_with("run ")).map(|command| (command, page.clone())));
     }
     assert!(commands.len() > 10, "the book shows commands");

@@ -405,7 +405,7 @@ fn the_book_lists_its_chapters_and_prints_one_as_plain_text() {
     }
     let chapter = printed(&tribunal(&["book", "06"]));
     assert!(chapter.starts_with("6. What an acknowledgement promises\n==="), "{chapter}");
-    assert!(chapter.contains("\ntribunal run 06-lost-ack\n"), "a command can be copied");
+    assert!(chapter.contains("\ntribunal run 06-lost-ack --long\n"), "a command can be copied");
     for mark in ["<!--", "```", "**", "](", "<details>"] {
         assert!(!chapter.contains(mark), "{mark} is left in the text");
     }

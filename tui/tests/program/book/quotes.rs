@@ -1,0 +1,66 @@
+//! What a page quotes is what the reader's terminal prints for the command that the page shows.
+//!
+//! The command of an output is in the last block of commands above it, or it is that of the output before, or it stands in the output's
+//! first line, behind a `$`. Write `$ ` there, and `UPDATE_BOOK=1` fills in the rest.
+
+use super::excerpts::Excerpt;
+use super::{excerpts, pages};
+
+/// Begins the line that names the command of an output.
+pub const PROMPT: &str = "$ ";
+
+pub fn prompt(excerpt: &Excerpt) -> String {
+    format!("{PROMPT}{}{}", typed(excerpt), if excerpt.keep.is_empty() { "" } else { "  # in part" })
+}
+
+/// What a reader types. Outputs are made in a pipe; on a terminal `run` prints the same only with one of these options.
+fn typed(excerpt: &Excerpt) -> String {
+    let command = &excerpt.command;
+    let is_long = command.split(' ').any(|word| ["--long", "--checks", "--steps", "--all", "--quiet", "--json"].contains(&word));
+    format!("tribunal {command}{}", if command.starts_with("run ") && !is_long { " --long" } else { "" })
+}
+
+#[test]
+fn every_output_stands_below_the_command_that_prints_it() {
+    let excerpts = excerpts();
+    let mut wrong = Vec::new();
+    for (page, text) in pages() {
+        let mut commands: Vec<&str> = Vec::new();
+        let mut command_before = String::new();
+        let mut is_right_below = false;
+        let mut name = None;
+        let mut lines = text.lines().map(str::trim_start);
+        while let Some(line) = lines.next() {
+            if let Some(comment) = line.strip_prefix("<!-- shows ") {
+                name = comment.strip_suffix(" -->");
+                continue;
+            }
+            if !line.starts_with("```") {
+                is_right_below &= line.is_empty();
+                continue;
+            }
+            let block: Vec<&str> = lines.by_ref().take_while(|line| !line.starts_with("```")).collect();
+            let Some(shown) = name.take() else {
+                is_right_below = block.iter().any(|line| line.starts_with("tribunal "));
+                if is_right_below {
+                    commands = block;
+                    command_before.clear();
+                }
+                continue;
+            };
+            // A frame of the screen has its command in it, and code has none.
+            if let Some(excerpt) = excerpts.iter().find(|excerpt| excerpt.file == shown && !shown.starts_with("watch ")) {
+                let command = typed(excerpt);
+                let has_prompt = block.first().is_some_and(|first| *first == prompt(excerpt));
+                if !has_prompt && !commands.contains(&command.as_str()) && command != command_before {
+                    wrong.push(format!("{page}: show `{command}` above {shown}, or begin its block with `{}`", prompt(excerpt)));
+                } else if !has_prompt && is_right_below && !excerpt.keep.is_empty() {
+                    wrong.push(format!("{page}: {shown} is cut: write \"Part of what it prints:\" between it and its command"));
+                }
+                command_before = command;
+            }
+            is_right_below = false;
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
