@@ -74,7 +74,19 @@ fn main() {
     out.push_str("/// The pictures of the book, as pages name them, and their SVG.\n");
     let rows = pictures.into_iter().map(|name| (format!("pictures/{name}"), format!("{root}/book/src/pictures/{name}")));
     table(&mut out, "PICTURES", rows);
+    files_of_the_book(&mut out);
     write("pages.rs", &out);
+}
+
+/// From a list and not from their folders: running an example leaves files there, and each would build the library again.
+fn files_of_the_book(out: &mut String) {
+    let root = root();
+    out.push_str("/// The files that commands of the book name: the path of each in the repository, and its bytes.\n");
+    out.push_str("pub const FILES: &[(&str, &[u8])] = &[\n");
+    for path in read("book/files.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        writeln!(out, "    ({path:?}, include_bytes!({:?})),", format!("{root}/{path}")).expect("a text takes all");
+    }
+    out.push_str("];\n");
 }
 
 /// Lists the scenarios of a folder.

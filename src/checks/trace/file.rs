@@ -86,10 +86,16 @@ impl Trace {
         File::open(path)
             .and_then(|mut file| file.read_to_end(&mut bytes))
             .map_err(|why| TraceError::Unreadable { path: shown.clone(), why: why.to_string() })?;
-        if bytes.starts_with(PACKED) {
-            bytes = unpacked(&bytes).map_err(|why| TraceError::Damaged { path: shown.clone(), why })?;
+        Self::from_file_bytes(&bytes, &shown)
+    }
+
+    /// As [`Trace::from_bytes`], but they may be packed by gzip. Errors: as [`Trace::read`].
+    pub fn from_file_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
+        if !bytes.starts_with(PACKED) {
+            return Self::from_bytes(bytes, path);
         }
-        Self::from_bytes(&bytes, &shown)
+        let bytes = unpacked(bytes).map_err(|why| TraceError::Damaged { path: path.to_owned(), why })?;
+        Self::from_bytes(&bytes, path)
     }
 
     /// Reads a trace from the bytes of a file called `path`. Errors: as [`Trace::read`].

@@ -10,7 +10,7 @@ use tribunal::history::{self, Anomaly, History, HistoryError, JudgeOptions, Judg
 use tribunal_tui::files;
 
 use super::problem::Problem;
-use super::{ExitVerdict, output};
+use super::{ExitVerdict, output, source};
 
 /// Writes the history of a run.
 pub(crate) fn write(path: &Path, events: &[Event], promises: &Promises) -> Result<(), Problem> {
@@ -27,8 +27,11 @@ pub(crate) fn is_history(path: &Path) -> bool {
 
 /// Judges a history. If the file is broken, what stands before is judged all the same.
 pub(crate) fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result<ExitVerdict, Problem> {
-    let file = File::open(path).map_err(|error| Problem::new(format!("{}: cannot be read: {error}", path.display())))?;
-    let ReadHistory { history, error } = History::read(file);
+    let open = || File::open(path).map_err(|error| Problem::new(format!("{}: cannot be read: {error}", path.display())));
+    let ReadHistory { history, error } = match source::built_in(path) {
+        Some(bytes) => History::read(bytes),
+        None => History::read(open()?),
+    };
     let judgement = history::judge(&history, options);
     if as_json {
         output::line(&of_judgement(path, &judgement, error.as_ref()).to_string())?;

@@ -132,7 +132,7 @@ impl Changes {
 
 /// Finds an embedded scenario by name, or reads a file.
 pub(crate) fn find(name: &str) -> Result<Scenario, Problem> {
-    if Path::new(name).is_file() && is_trace_file(Path::new(name)) {
+    if is_trace(Path::new(name)) {
         if is_session_file(Path::new(name)) {
             let help = "`tribunal replay` runs it again; watch, explain and check read it too";
             return Err(Problem::with_help(format!("{name} is a session with applications, not a scenario"), help));
@@ -176,7 +176,7 @@ pub(crate) struct RecordedRun {
 /// Runs a scenario, or reads a trace file. With changes, the scenario of the trace runs again.
 pub(crate) fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     let path = Path::new(&options.scenario);
-    if path.is_file() && is_trace_file(path) {
+    if is_trace(path) {
         let RecordedRun { trace, scenario, outcome } = open_trace(path)?;
         if options.seed.is_some() || !options.changes.is_empty() {
             let seed = options.seed.or_else(|| trace.run().map(|run| run.seed)).unwrap_or(scenario.seed);
@@ -198,7 +198,7 @@ pub(crate) fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
 /// The scenario of a name, a file or a trace, and the seed of a trace.
 pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
-    if path.is_file() && is_trace_file(path) {
+    if is_trace(path) {
         let trace = read_trace(path)?;
         return Ok((scenario_of(&trace)?, trace.run().map(|run| run.seed)));
     }
@@ -236,7 +236,8 @@ pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
         }
         return Ok(replay.trace);
     }
-    let trace = Trace::read(path).map_err(|error| Problem::new(error.to_string()))?;
+    let trace = built_in(path).map_or_else(|| Trace::read(path), |bytes| Trace::from_file_bytes(bytes, &path.to_string_lossy()));
+    let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
     if trace.written_by != PROGRAM {
         eprintln!(
             "{}: written by version {}, this is {PROGRAM}: its scenario may give another run now",
@@ -247,8 +248,17 @@ pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
     Ok(trace)
 }
 
-fn is_trace_file(path: &Path) -> bool {
-    is_session_file(path) || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. }))
+/// Whether there is a trace or a session at this path.
+fn is_trace(path: &Path) -> bool {
+    if built_in(path).is_some() {
+        return path.starts_with("book/src/traces");
+    }
+    path.is_file() && (is_session_file(path) || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. })))
+}
+
+/// A file that the book names by its path in the repository, so that its commands work elsewhere, too. A file on the disk comes first.
+pub(crate) fn built_in(path: &Path) -> Option<&'static [u8]> {
+    tribunal::book::FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
 }
 
 /// The scenario of a trace, which is in its first event.

@@ -1,5 +1,6 @@
 //! `tribunal book`: prints a page of the book as plain text, lists the pages, or opens them in a browser.
 
+mod examples;
 mod text;
 
 use std::io::{IsTerminal as _, Write as _};
@@ -30,10 +31,16 @@ pub(crate) struct Book {
     /// With --html: the page that runs stories, as seen from the folder, such as ../index.html. Commands get a link to it.
     #[arg(long, value_name = "ADDRESS", requires = "html")]
     page: Option<String>,
+    /// Write the programs, scenarios and traces that the book's commands name into this folder. Files that are there stay as they are.
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["chapter", "open", "html"])]
+    files: Option<PathBuf>,
 }
 
 impl Book {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        if let Some(folder) = &self.files {
+            return examples::write(folder);
+        }
         let page = match &self.chapter {
             Some(name) => Some(book::page(name).ok_or_else(|| unknown(name))?),
             None => None,

@@ -72,6 +72,33 @@ fn the_index_of_the_museum_has_every_exhibit() {
 }
 
 #[test]
+fn the_files_that_commands_name_are_there_without_the_repository() {
+    let folder = std::env::temp_dir().join(format!("tribunal-book-files-{}", std::process::id()));
+    fs::create_dir_all(&folder).expect("an empty folder");
+    let run = |command: &str| {
+        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        let output = program.args(command.split(' ')).current_dir(&folder).output().expect("it was built");
+        assert!(matches!(output.status.code(), Some(0 | 1)), "{command}: {}", String::from_utf8_lossy(&output.stderr));
+        text(&output)
+    };
+    assert!(
+        run("watch book/src/traces/word-count.trace.gz --at 9.1s --view groups --snapshot 96x30").contains("streams-wordcount")
+    );
+    assert!(run("check book/scenarios/lost-write.edn").contains("lost-write"));
+
+    run("book --files .");
+    let page = fs::read_to_string(book().join("test-your-app.md")).expect("a page");
+    for program in page.split("python3 ").skip(1).filter_map(|rest| rest.split([' ', '`', '\n']).next()) {
+        assert!(folder.join("examples/application").join(program).is_file(), "the book runs {program}, which is not written");
+    }
+    let shop = folder.join("examples/application/shop.py");
+    fs::write(&shop, "mine").expect("a reader may change it");
+    assert!(run("book --files .").contains(": 0 written"));
+    assert_eq!(fs::read_to_string(&shop).expect("it is there"), "mine");
+    fs::remove_dir_all(&folder).expect("the folder of this test");
+}
+
+#[test]
 fn the_links_outside_the_book_lead_to_files() {
     for page in ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "scenarios/README.md", "tests/README.md"] {
         let path = root().join(page);
