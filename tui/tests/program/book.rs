@@ -170,6 +170,8 @@ fn every_command_shown_is_accepted() {
     }
     assert!(commands.len() > 10, "the book shows commands");
     for (command, page) in sample(commands) {
+        // The picture is no scenario.
+        let command = command.replace("open picture", "open");
         // A page would wait for a browser. It takes the same options.
         let command = command.strip_prefix("open ").map_or(command.clone(), |options| format!("watch {options}"));
         let command = command.replace("book --open", "book");
@@ -223,8 +225,9 @@ fn every_file_and_function_named_is_there() {
 #[test]
 fn a_chapter_is_short() {
     for (page, text) in pages() {
-        // Without what it shows: each block has a comment and two fences besides.
-        let lines = filled(&text, |_, _| String::new()).lines().count() - 3 * shows(&text).len();
+        // Without what it shows: each block has a comment and two fences besides, and some a line that marks the cut.
+        let prose = filled(&text, |_, _| String::new());
+        let lines = prose.lines().filter(|line| *line != quotes::CUT).count() - 3 * shows(&text).len();
         let is_for_looking_up = ["glossary.md", "scenario-format.md"].contains(&page.as_str());
         assert!(is_for_looking_up || lines <= LINES_PER_CHAPTER, "{page} has {lines} lines");
     }
@@ -475,8 +478,9 @@ fn code_spans(text: &str) -> Vec<String> {
 fn commands_in(text: &str) -> Vec<String> {
     let lines = text.lines().map(str::to_owned).chain(code_spans(text));
     let commands = lines.filter_map(|line| line.strip_prefix("tribunal ").map(str::to_owned));
-    // The library in a Cargo.toml, and files that a reader's machines have written.
-    let commands = commands.filter(|command| !command.starts_with("= ") && !command.contains("*.jsonl"));
+    // The library in a Cargo.toml, and files that a reader's machines and tests have written.
+    let commands =
+        commands.filter(|command| !command.starts_with("= ") && !command.contains("*.jsonl") && !command.contains(" target/"));
     commands.map(|command| command.split(" < ").next().unwrap_or_default().to_owned()).collect()
 }
 

@@ -9,6 +9,9 @@ use super::{excerpts, pages};
 /// Begins the line that names the command of an output.
 pub const PROMPT: &str = "$ ";
 
+/// Stands between a command and a part of its output.
+pub const CUT: &str = "Part of what it prints:";
+
 pub fn prompt(excerpt: &Excerpt) -> String {
     format!("{PROMPT}{}{}", typed(excerpt), if excerpt.keep.is_empty() { "" } else { "  # in part" })
 }
@@ -55,7 +58,7 @@ fn every_output_stands_below_the_command_that_prints_it() {
                 if !has_prompt && !commands.contains(&command.as_str()) && command != command_before {
                     wrong.push(format!("{page}: show `{command}` above {shown}, or begin its block with `{}`", prompt(excerpt)));
                 } else if !has_prompt && is_right_below && !excerpt.keep.is_empty() {
-                    wrong.push(format!("{page}: {shown} is cut: write \"Part of what it prints:\" between it and its command"));
+                    wrong.push(format!("{page}: {shown} is cut: write `{CUT}` between it and its command"));
                 }
                 command_before = command;
             }
