@@ -70,7 +70,7 @@ impl Cast {
             brokers,
             replicas,
             shop: main.producer,
-            readers: readers(survey, partition, &lives),
+            readers: readers(survey, partition, &lives, &focus.readers),
             followed: lives.iter().position(|life| life.id == main.id)?,
             offsets: offsets(survey, main, &lives),
             records,
@@ -181,12 +181,15 @@ fn brokers(events: &[Event], partition: TopicPartition, lives: &[&Life]) -> (Vec
     (brokers, replicas, all_replicas.len())
 }
 
-/// Those with whom something goes wrong, then who reads the records, then who reads their partition outside of a group.
-fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life]) -> Vec<ProcessId> {
+/// Those with whom something goes wrong, then who reads the records, then those of another future, then who reads their
+/// partition outside of a group.
+pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life], known: &[ProcessId]) -> Vec<ProcessId> {
     let reads = || lives.iter().rev().flat_map(|life| life.readers.iter().map(move |reader| (*life, *reader)));
     let troubled = reads().filter(|(life, reader)| survey.is_skipped(life, *reader) || survey.is_repeated(life, *reader));
     let others = survey.polls.iter().filter(|(of, reader)| *of == partition && !survey.groups.contains_key(reader));
-    let mut readers = distinct(troubled.chain(reads()).map(|(_, reader)| reader).chain(others.map(|(_, reader)| *reader)));
+    let mut readers = distinct(
+        troubled.chain(reads()).map(|(_, reader)| reader).chain(known.iter().copied()).chain(others.map(|(_, reader)| *reader)),
+    );
     readers.truncate(READERS);
     readers.sort_unstable();
     readers

@@ -331,14 +331,19 @@ impl Film<'_> {
         let mut motion = format!("g[id]{{animation:{whole}ms linear infinite}}\n{css}");
         let (width, mut height, mut top, mut ground) = (self.places.size.0, self.places.size.1 + 4, 0, String::new());
         if is_file {
-            motion = format!("@media (prefers-reduced-motion:no-preference){{{motion}}}");
+            // Within an `img` element browsers ignore the reader's wish: there the address `….svg#still` stops the motion.
+            motion = format!("@media (prefers-reduced-motion:no-preference){{{motion}}}\n#still:target g{{animation:none}}");
             (top, height) = (-ABOVE, height + ABOVE + if self.cast.left_out.is_empty() { 0 } else { BELOW });
             ground = format!("<rect y=\"{top}\" width=\"100%\" height=\"100%\" fill=\"var(--ground)\"/>\n");
         }
         format!(
             "<svg xmlns=\"http://www.w3.org/2000/svg\"{} viewBox=\"0 {top} {width} {height}\" role=\"img\">\n<title>{}</title>\n\
              <desc>{}</desc>\n<style>\n{LOOK}{motion}\n</style>\n{ground}{}</svg>\n",
-            if self.places.is_small { " class=\"small\"" } else { "" },
+            match (is_file, self.places.is_small) {
+                (true, _) => " id=\"still\"",
+                (false, true) => " class=\"small\"",
+                (false, false) => "",
+            },
             escaped(title),
             told.join(" "),
             layers.concat()

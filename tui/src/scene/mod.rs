@@ -22,7 +22,7 @@ mod teller;
 #[cfg(test)]
 mod tests;
 
-use tribunal::ids::{Digest, Offset, TopicPartition};
+use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal::time::Instant;
 use tribunal::trace::Trace;
 
@@ -66,6 +66,8 @@ pub struct Focus {
     /// In the order in which they are sent.
     records: Vec<Digest>,
     followed: usize,
+    /// Those who read them, so that two futures have the same boxes.
+    readers: Vec<ProcessId>,
     /// The topics of the run that somebody writes to, and that of the records.
     pub topics: Vec<String>,
     pub topic: String,
@@ -141,11 +143,13 @@ impl Focus {
         let main = main.ok_or(NoScene::NoRecord)?;
         let earlier = survey.lives.iter().take_while(|life| life.id != main.id);
         let before = earlier.filter(|life| (life.id.0, life.producer) == (main.id.0, main.producer)).last();
-        let records: Vec<Digest> = before.into_iter().chain([main]).map(|life| life.id.1).collect();
+        let lives: Vec<&survey::Life> = before.into_iter().chain([main]).collect();
+        let records: Vec<Digest> = lives.iter().map(|life| life.id.1).collect();
+        let readers = cast::readers(&survey, main.id.0, &lives, &[]);
         let is_written = |topic| survey.lives.iter().any(|life| life.id.0.topic == topic);
         let topics = names.topics().filter(|(topic, _)| is_written(*topic)).map(|(_, name)| name.to_owned()).collect();
         let topic = names.topic(main.id.0.topic).into_owned();
-        Ok(Self { partition: main.id.0, followed: records.len() - 1, records, topics, topic })
+        Ok(Self { partition: main.id.0, followed: records.len() - 1, records, readers, topics, topic })
     }
 
     /// The same records, of which the one at this place is followed, from 0. `None`: there are not so many.

@@ -266,6 +266,8 @@ pub(super) enum Removed {
     /// Below this offset.
     Expired(Offset),
     Compacted(Vec<Offset>),
+    /// The whole log: its topic is deleted, or the partition has moved to another broker.
+    Dropped,
 }
 
 impl Removal {
@@ -273,7 +275,8 @@ impl Removal {
         let (partition, how) = match fact {
             LogFact::LogTruncated { partition, to, why, .. } => (*partition, Removed::Truncated(*to, *why)),
             LogFact::LogRecovered { recovery } => (recovery.partition, Removed::Destroyed(recovery.end)),
-            LogFact::LogCreated { partition } | LogFact::LogDeleted { partition } => (*partition, Removed::Destroyed(Offset(0))),
+            LogFact::LogCreated { partition } => (*partition, Removed::Destroyed(Offset(0))),
+            LogFact::LogDeleted { partition } => (*partition, Removed::Dropped),
             LogFact::LogStartAdvanced { partition, new, .. } => (*partition, Removed::Expired(*new)),
             LogFact::SegmentCleaned { cleaned } => {
                 (cleaned.partition, Removed::Compacted(cleaned.dropped.iter().map(|(offset, _)| *offset).collect()))
@@ -283,15 +286,16 @@ impl Removal {
         Some(Self { partition, how })
     }
 
-    /// Whether the settings of the topic ask for it: then nothing is lost.
+    /// Whether the settings of the topic or an operator ask for it: then nothing is lost.
     pub(super) fn is_intended(&self) -> bool {
-        matches!(self.how, Removed::Expired(_) | Removed::Compacted(_))
+        matches!(self.how, Removed::Expired(_) | Removed::Compacted(_) | Removed::Dropped)
     }
 
     /// Takes the records out of a log.
     pub(super) fn take(&self, log: &mut BTreeMap<Offset, usize>) -> BTreeMap<Offset, usize> {
         match &self.how {
             Removed::Truncated(from, _) | Removed::Destroyed(from) => log.split_off(from),
+            Removed::Dropped => std::mem::take(log),
             Removed::Expired(below) => {
                 let kept = log.split_off(below);
                 std::mem::replace(log, kept)

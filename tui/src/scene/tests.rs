@@ -46,6 +46,13 @@ fn the_picture_tells_what_became_of_an_order() {
 }
 
 #[test]
+fn a_record_is_called_lost_or_safe_only_if_it_is() {
+    let end = |name| said(&scene(&lesson(name), Wanted::Any)).pop().unwrap_or_default().to_owned();
+    assert!(!end("k12").contains("lost"), "its topic was deleted: {}", end("k12"));
+    assert_eq!(end("t1"), "Bob’s order is stored, but its transaction is still open.");
+}
+
+#[test]
 fn keys_of_users_stay_text() {
     let text = r#"
         name = "keys"

@@ -129,7 +129,8 @@ impl Teller<'_> {
             return self.say(MomentKind::Elect, "No machine may lead now.".to_owned(), vec![Act::hide(Subject::Leader)]);
         };
         self.leader = Some(leader);
-        let is_promised = |record: &usize| self.sends.get(record) == Some(&SendState::Answered) && !self.expired.contains(record);
+        let is_promised =
+            |record: &usize| self.sends.get(record) == Some(&SendState::Answered) && !self.expired.contains_key(record);
         let missing: Vec<usize> =
             self.stored.keys().copied().filter(|record| is_promised(record) && !self.has(leader, *record)).collect();
         let (name, words) = (self.name(leader), self.cast.words(missing.clone()));

@@ -20,13 +20,21 @@ impl Teller<'_> {
 
     fn whereabouts(&self, record: usize) -> String {
         let words = self.subject(record);
-        match self.owners(record) {
-            _ if !self.stored.contains_key(&record) => format!("{words} was never stored."),
-            0 if self.logs.keys().any(|broker| self.has(*broker, record)) => format!("{words} is only on a machine that is down."),
-            0 if self.expired.contains(&record) => format!("{words} is deleted, as the settings of its topic ask."),
-            0 => format!("{words} is not stored, and nobody said it was."),
-            1 => format!("{words} is safe, on 1 machine."),
-            owners => format!("{words} is safe, on {owners} machines."),
+        let owners = self.owners(record);
+        let machines = if owners == 1 { "1 machine".to_owned() } else { format!("{owners} machines") };
+        let Some(offset) = self.stored.get(&record) else { return format!("{words} was never stored.") };
+        match (owners, self.expired.get(&record)) {
+            (0, _) if self.logs.keys().any(|broker| self.has(*broker, record)) => {
+                format!("{words} is only on a machine that is down.")
+            }
+            (0, Some(why)) => format!("{words} is deleted, {why}."),
+            (0, None) => format!("{words} is not stored, and nobody said it was."),
+            // Followers match their leader, and readers ask it: what it lacks is not safe.
+            _ if self.leader.is_some_and(|leader| !self.has(leader, record)) => {
+                format!("{words} is on {machines}, but not on the leader.")
+            }
+            _ if self.undecided.contains(offset) => format!("{words} is stored, but its transaction is still open."),
+            _ => format!("{words} is safe, on {machines}."),
         }
     }
 
@@ -44,7 +52,7 @@ impl Teller<'_> {
             let client = Node::Reader(reader);
             [Act::See(Seen::Line { client, record, is_missing: true }, 0), note(client, record, word, 0)]
         };
-        let is_gone = !self.logs.keys().any(|broker| self.has(*broker, record)) && !self.expired.contains(&record);
+        let is_gone = !self.logs.keys().any(|broker| self.has(*broker, record)) && !self.expired.contains_key(&record);
         if is_gone && self.sends.get(&record) == Some(&SendState::Answered) {
             let alive =
                 cast.replicas.iter().filter_map(|broker| cast.brokers.get(*broker)).filter(|broker| !self.dead.contains(broker));

@@ -45,8 +45,8 @@ struct Teller<'a> {
     sends: BTreeMap<usize, SendState>,
     /// Where each record was put first.
     stored: BTreeMap<usize, Offset>,
-    /// Deleted as the topic's settings ask.
-    expired: BTreeSet<usize>,
+    /// The records whose last removal was intended, with the words for its reason.
+    expired: BTreeMap<usize, &'static str>,
     /// The offsets of records in transactions that have not ended.
     undecided: BTreeSet<Offset>,
     /// How often each reader has read and processed each record, and up to where it has committed.
@@ -71,7 +71,7 @@ pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Mo
         leader: None,
         sends: BTreeMap::new(),
         stored: BTreeMap::new(),
-        expired: BTreeSet::new(),
+        expired: BTreeMap::new(),
         undecided: BTreeSet::new(),
         read: BTreeMap::new(),
         handled: BTreeMap::new(),

@@ -230,7 +230,10 @@ impl Teller<'_> {
         let gone = removal.take(self.logs.entry(process).or_default());
         let records: Vec<usize> = gone.values().copied().collect();
         if removal.is_intended() {
-            self.expired.extend(&records);
+            let why = if matches!(removal.how, Removed::Dropped) { "with its log" } else { "as the settings of its topic ask" };
+            self.expired.extend(records.iter().map(|record| (*record, why)));
+        } else {
+            self.expired.retain(|record, _| !records.contains(record));
         }
         let Some(broker) = self.cast.broker(process).filter(|_| !gone.is_empty()) else { return };
         let fall = |slot| {
@@ -251,9 +254,12 @@ impl Teller<'_> {
         let has_returned = self.told.last().is_some_and(|last| last.kind == MomentKind::Return && last.actors.contains(&actor));
         let words = self.cast.words(records.clone());
         let say = match removal.how {
-            Removed::Expired(_) | Removed::Compacted(_) => {
-                let is_old = matches!(removal.how, Removed::Expired(_));
-                let rest = if is_old { "{} with the old end of the log." } else { "{}: only the last of a key is kept." };
+            Removed::Expired(_) | Removed::Compacted(_) | Removed::Dropped => {
+                let rest = match removal.how {
+                    Removed::Expired(_) => "{} with the old end of the log.",
+                    Removed::Dropped => "{} with the whole log, as ordered.",
+                    _ => "{}: only the last of a key is kept.",
+                };
                 return self.tell(MomentKind::Remove, actor, &records, phrase("deletes", "delete", rest), acts);
             }
             Removed::Destroyed(_) => {
