@@ -113,6 +113,9 @@ function beginSearch(form, root) {
   });
 }
 
+// A picture within an `img` element does not learn of the reader's wish for less motion.
+if (matchMedia("(prefers-reduced-motion: reduce)").matches) document.querySelectorAll("img").forEach((image) => (image.src += "#still"));
+
 const moved = document.getElementById("moved");
 if (moved) location.replace(moved.hash ? moved.href : moved.href + location.hash);
 else beginSearch(document.getElementById("search"), document.currentScript.src);

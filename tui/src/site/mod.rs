@@ -19,6 +19,7 @@ use tribunal::book::{Entry, MovedPage, PAGES, PICTURES, contents, moved};
 use tribunal::scenario::embedded;
 
 use crate::page::link::FrameLink;
+use crate::page::picture::PICTURE;
 
 /// A picture as an address that holds it.
 fn data_address(svg: &str) -> String {
@@ -160,6 +161,8 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
     let mut guess = Guess::None;
     // The command of the frame that the next code block shows.
     let mut frame: Option<FrameLink> = None;
+    // The fragment that plays the open image.
+    let mut playable: Option<String> = None;
     for mut event in parser {
         match &mut event {
             // The heading of a frame has its command, too, but often cut.
@@ -213,6 +216,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
             // picture would hold for the whole page otherwise.
             Event::Start(Tag::Image { dest_url, .. }) => {
                 if let Some((_, svg)) = PICTURES.iter().find(|(name, _)| *name == &**dest_url) {
+                    playable = link_to_picture(dest_url, svg);
                     *dest_url = data_address(svg).into();
                 }
             }
@@ -221,7 +225,13 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
             _ => {}
         }
         let ends_table = matches!(event, Event::End(TagEnd::Table));
+        let ends_image = matches!(event, Event::End(TagEnd::Image));
         events.push(event);
+        if let (Some(page), Some(link)) = (page, playable.take_if(|_| ends_image)) {
+            events.push(Event::Html(
+                format!("<a class=\"run\" href=\"{page}#{link}\">Play it here, and change what happens</a>").into(),
+            ));
+        }
         if ends_table {
             events.push(Event::Html("</div>\n".into()));
         }
@@ -265,6 +275,12 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
         }
     }
     Some(link)
+}
+
+/// The fragment for a moving picture of records, whose file has the name of its story.
+fn link_to_picture(file: &str, svg: &str) -> Option<String> {
+    let (story, _) = embedded(file.strip_prefix("pictures/")?.strip_suffix(".svg")?)?;
+    svg.contains("id=\"still\"").then(|| format!("{PICTURE}/{story}"))
 }
 
 /// `06-lost-ack.md#why` is `06-lost-ack.html#why` here. Other links stay.
@@ -376,6 +392,13 @@ mod tests {
         let at = "../../index.html#06-lost-ack";
         assert_eq!(links, [format!("{at}?at=872"), format!("{at}?set=producer.p1.acks=all")]);
         assert!(!page("06-lost-ack", &markdown, Beside::default()).contains("class=\"run\""), "without the page there is no link");
+    }
+
+    #[test]
+    fn a_picture_of_records_leads_to_the_page_that_plays_it() {
+        let beside = Beside { page: Some("../index.html"), script: None };
+        let text = page("00-tour", "![a](pictures/tour.svg)\n\n![b](pictures/lost-ack.svg)\n", beside);
+        assert_eq!(attributes(&text, "class=\"run\" href=\"").collect::<Vec<_>>(), ["../index.html#picture/00-tour"]);
     }
 
     #[test]
