@@ -331,7 +331,12 @@ const tests = {
     await watch("");
     await run("document.querySelectorAll('#door a')[1].click()");
     await until("document.querySelector('h1')?.textContent.includes('What is Kafka') && !document.getElementById('search').hidden");
-    const questions = { "my consumer reads twice": /03-|museum\/c[23]/, "which settings has a scenario": /scenario/, "how do I start": /quickstart|introduction|preface/, "what does healthy check": /checks/ };
+    const questions = {
+      "my consumer reads twice": "03-commit-crash.html",
+      "which settings has a scenario": "scenario-format.html",
+      "how do I start": "preface.html",
+      "what does healthy check": "checks.html",
+    };
     for (const [question, page] of Object.entries(questions)) {
       await key("Escape");
       await key("/");
@@ -339,7 +344,7 @@ const tests = {
       await browser.call("Input.insertText", { text: question });
       await until(`document.querySelector("#search input").value === ${JSON.stringify(question)} && document.querySelector("#search a")`);
       const found = await run("[...document.querySelectorAll('#search a')].slice(0, 3).map((link) => link.href.split('/book/')[1].split('#')[0])");
-      assert.ok(found.some((link) => page.test(link)), `${question}: ${found}`);
+      assert.ok(found.includes(page), `${question}: ${found}`);
     }
     await picture("search");
     await key("ArrowDown");

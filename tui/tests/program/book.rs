@@ -79,10 +79,14 @@ fn the_moving_picture_shows_the_run() {
 }
 
 /// The pictures in which records move, the run of each, and the page that shows it.
-const SCENES: [(&str, &str, &str); 3] = [
+const SCENES: [(&str, &str, &str); 7] = [
     ("pictures/bobs-order.svg", "book/scenarios/bobs-order.toml", "README.md"),
     ("pictures/tour.svg", "00-tour", "book/src/00-tour.md"),
     ("pictures/pull.svg", "05-pull", "book/src/05-pull.md"),
+    ("pictures/commit-crash.svg", "03-commit-crash", "book/src/03-commit-crash.md"),
+    ("pictures/06-lost-ack.svg", "06-lost-ack", "book/src/06-lost-ack.md"),
+    ("pictures/slow-poll.svg", "09-slow-poll", "book/src/09-slow-poll.md"),
+    ("pictures/transfers.svg", "13-transfers", "book/src/13-transactions.md"),
 ];
 
 #[test]
@@ -90,7 +94,7 @@ fn the_pictures_of_moving_records_are_those_of_their_runs() {
     let mut wrong = Vec::new();
     for (picture, run, page) in SCENES {
         let text_of_page = fs::read_to_string(root().join(page)).expect("a page");
-        assert!(text_of_page.contains(&format!("{picture})")), "{page} does not show {picture}");
+        assert!(text_of_page.contains(picture), "{page} does not show {picture}");
         compare(&book().join(picture), &text(&tribunal(&format!("export {run} --scene"))), &mut wrong);
     }
     report(&wrong);
