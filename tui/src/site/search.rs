@@ -53,7 +53,7 @@ fn sections(name: &str, markdown: &str) -> Vec<Section> {
             Event::Text(text) | Event::Code(text) if !is_block => open.text += &text,
             Event::End(TagEnd::Heading(_)) => open.text += ". ",
             Event::SoftBreak | Event::HardBreak | Event::End(TagEnd::Paragraph | TagEnd::Item | TagEnd::TableCell) => {
-                open.text.push(' ')
+                open.text.push(' ');
             }
             _ => {}
         }

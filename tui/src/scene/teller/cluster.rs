@@ -40,7 +40,7 @@ impl Teller<'_> {
             (WorldFact::ProcessStopped { .. }, _) => self.go_down(process, "shuts down", "stopped"),
             (fact, _) if fact.is_end_of_process() => self.go_down(process, "crashes", "✕ crashed"),
             (WorldFact::ProcessPaused {}, Some(node)) => {
-                self.say(MomentKind::Crash, format!("{name} stands still."), down(node, "paused"))
+                self.say(MomentKind::Crash, format!("{name} stands still."), down(node, "paused"));
             }
             (WorldFact::ProcessResumed {}, Some(node)) => self.say(MomentKind::Return, format!("{name} goes on."), up(node)),
             (WorldFact::ProcessStarted { incarnation }, _) if *incarnation > Incarnation(1) => {
