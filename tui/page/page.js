@@ -359,7 +359,7 @@ $("again").onclick = async () => {
 
 $("close").onclick = () => {
   tell("");
-  show(shown && location.hash !== `#${STORIES}` ? "run" : "list");
+  show(location.hash === `#${STORIES}` ? "list" : "run");
   frame.focus();
 };
 $("download").onclick = () => download({ name: "scenario.toml", text: text.value });
