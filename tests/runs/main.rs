@@ -21,6 +21,7 @@ mod metrics;
 mod museum;
 mod network_as_kafka;
 mod older_releases;
+mod older_transactions;
 mod own_checks;
 mod readers;
 mod refused_batch;

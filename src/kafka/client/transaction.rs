@@ -64,6 +64,9 @@ pub(super) struct TransactionManager {
     /// The partitions that the coordinator knows, and those that it has to learn of. Not with version 2, where leaders do that.
     added: SortedSet<QueueId>,
     unadded: SortedSet<QueueId>,
+    /// Those that the last request has named. Records for others may come while it is in flight, and its answer says nothing of them
+    /// (`pendingPartitionsInTransaction`).
+    asked: SortedSet<QueueId>,
     /// Something was added to the transaction, so that it has to be ended at the coordinator.
     is_started: bool,
     offsets: Option<ConsumedOffsets>,
@@ -83,6 +86,7 @@ impl TransactionManager {
             operation: None,
             added: SortedSet::new(),
             unadded: SortedSet::new(),
+            asked: SortedSet::new(),
             is_started: false,
             offsets: None,
             are_offsets_added: false,
@@ -218,13 +222,24 @@ impl TransactionManager {
         !self.needs_new_epoch
     }
 
+    /// The coordinator is asked to add the partitions that it does not know.
+    pub(super) fn note_partitions_asked(&mut self) {
+        self.asked.clone_from(&self.unadded);
+    }
+
     pub(super) fn note_partitions_added(&mut self) {
-        self.added.append(&mut self.unadded);
+        self.unadded.retain(|partition| !self.asked.contains(partition));
+        self.added.append(&mut self.asked);
         self.is_started = true;
     }
 
     pub(super) fn note_offsets_added(&mut self) {
         (self.are_offsets_added, self.is_started) = (true, true);
+    }
+
+    /// The coordinator has added something that the application no longer wants. The transaction is open there all the same.
+    pub(super) fn note_started(&mut self) {
+        self.is_started = true;
     }
 
     pub(super) fn note_offsets_sent(&mut self) {

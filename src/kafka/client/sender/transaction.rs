@@ -158,6 +158,9 @@ impl Sender {
         let known = if due.is_for_group() { transactions.manager.group_coordinator } else { transactions.manager.coordinator };
         match known.filter(|broker| self.connections.is_available(*broker)) {
             Some(coordinator) => {
+                if due == TransactionRequest::AddPartitions {
+                    transactions.manager.note_partitions_asked();
+                }
                 let request = self.transaction_request(due);
                 let tag = ProducerRequest::Transaction(due);
                 self.connections.send(coordinator, request, tag, &mut self.timers, cx);
@@ -232,6 +235,10 @@ impl Sender {
         // The state has changed while the request was in flight: an error, or an abort after the application gave it up.
         let is_wanted = transactions.manager.next_request(false) == Some(due);
         match error {
+            // Without an EndTxn the transaction would stay open at the coordinator, and become a part of the next one.
+            None if !is_wanted && matches!(due, TransactionRequest::AddPartitions | TransactionRequest::AddOffsets) => {
+                transactions.manager.note_started();
+            }
             _ if !is_wanted => {}
             None => self.follow_transaction(due, response, cx),
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut) => {

@@ -1,0 +1,52 @@
+//! A producer that adds its partitions to a transaction by itself, as before transaction.version 2, while its application goes on.
+
+use tribunal::event::{Event, Fact, ReplicaFact, TransactionFact, TransactionState};
+use tribunal::scenario::Scenario;
+
+/// The answers of the coordinator take 100 ms from 2.9 s on. The first record comes at 3.1 s.
+fn run(end: &str, second: &str) -> Vec<Event> {
+    let text = format!(
+        r#"name = "adding"
+story = "A partition is being added."
+edition = 2
+profile = "fast"
+luck = "none"
+duration = "5s"
+cluster = {{ brokers = 3 }}
+variants = {{ transactions = "verification" }}
+topics = [{{ name = "orders", partitions = 2, replication-factor = 3 }}]
+faults = [{{ at = "2.9s", delay = {{ from = ["b1", "b2", "b3"], to = "p1", by = "100ms" }}, heal-after = "1s" }}]
+
+[[producers]]
+id = "p1"
+topic = "orders"
+config = {{ "transactional.id" = "shop", "linger.ms" = 0 }}
+do = [{{ at = "2s", call = "init" }}, {{ at = "2.5s", call = "begin" }}, {{ at = "2.7s", call = "commit" }}, {{ at = "3s", call = "begin" }}, {end}]
+send = [{{ at = "2.55s", value = "early", partition = 0 }}, {{ at = "3.1s", value = "first", partition = 0 }}, {second}]
+"#
+    );
+    let scenario = Scenario::read(&text, "adding.toml").unwrap_or_else(|mistake| panic!("{mistake}\n{text}"));
+    tribunal::run(&scenario, 1).events().to_vec()
+}
+
+fn last_state(events: &[Event]) -> Option<TransactionState> {
+    events.iter().rev().find_map(|event| match &event.fact {
+        Fact::Transaction(TransactionFact::TransactionChanged { now, .. }) => Some(now.state),
+        _ => None,
+    })
+}
+
+#[test]
+fn a_partition_that_comes_meanwhile_is_added_before_it_is_written_to() {
+    let events = run(r#"{ at = "4s", call = "commit" }"#, r#"{ at = "3.15s", value = "second", partition = 1 }"#);
+    assert!(!events.iter().any(|event| matches!(
+        event.fact,
+        Fact::Replica(ReplicaFact::RequestRefused { api: tribunal::event::ApiKey::Produce, .. })
+    )));
+    assert_eq!(last_state(&events), Some(TransactionState::CompleteCommit));
+}
+
+#[test]
+fn an_abort_that_comes_meanwhile_ends_the_transaction_at_its_coordinator() {
+    assert_eq!(last_state(&run(r#"{ at = "3.15s", call = "abort" }"#, "")), Some(TransactionState::CompleteAbort));
+}
