@@ -30,6 +30,7 @@
 //! Tests: situations in `tests/machines/golden/log`, `tests/machines/golden/recovery`, `tests/machines/golden/retention`; laws in
 //! `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`, `tests/machines/properties/checkpoint.rs`.
 
+mod aborted;
 pub mod checkpoint;
 pub mod cleaner;
 pub mod dump;
@@ -54,6 +55,7 @@ mod transactions;
 mod truncation;
 mod validator;
 
+pub(crate) use aborted::misreported;
 pub use cleaner::{Candidate, CleanerRules, Cleaning, Progress, WhyDropped, why_dropped};
 pub use epochs::{EndOffsetFor, EpochCache, EpochEntry, end_offset_for};
 pub use known::{Known, LoadError};

@@ -62,7 +62,7 @@ pub(super) struct EndMarker {
 }
 
 impl EndMarker {
-    fn of(header: &BatchHeader, batch: &Bytes) -> Option<Self> {
+    pub(super) fn of(header: &BatchHeader, batch: &Bytes) -> Option<Self> {
         if !header.attributes.is_control() {
             return None;
         }

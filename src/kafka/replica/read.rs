@@ -141,6 +141,8 @@ impl Partition {
         let found = self.read_below(self.last_stable_offset(), item, reader, max_bytes, cx)?;
         let last = found.batches.last().and_then(|batch| BatchHeader::parse(batch).ok()).map(|header| header.last_offset());
         let aborted = last.map(|last| self.log.aborted_transactions(item.fetch_offset, last.next())).unwrap_or_default();
+        let wrong = crate::log::misreported(&found.batches, &aborted);
+        assert_eq!(wrong, None, "the aborted transactions of a fetch answer are those that the log's markers abort");
         Ok(Found { aborted, ..found })
     }
 
