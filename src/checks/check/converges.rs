@@ -8,22 +8,28 @@
 //! * its ISR is all live replicas whose logs can be read, their logs are equal, and the high watermark is their end (unless the ISR
 //!   is below `min.insync.replicas`: then nothing is committed, KIP-966);
 //! * every send has an answer, and every live broker has the committed metadata;
+//! * no consumer without a group stands still before a record that it may read (`clients::standstill`);
 //! * every group with a live consumer is stable, and stays so until the next disturbance.
 //!
 //! Violated: at the first event after such a `heal-time` (or the end of the run) at which one of these does not hold; or at the
 //! first assignment of a group after it was found stable, without a reason (`group::rest`).
 //!
-//! When an examination is due, or put off: `known::quiet`.
+//! When an examination is due, or put off: `shared::quiet`.
 //!
 //! Not promised: a fault other than a crash never ends. Not exercised: no quiet `heal-time` fits before the end.
 
 use super::change::ObservedChange;
+use super::clients::standstill::Standstill;
 use super::finding::{CheckContext, ClaimPromise, Finding};
 use super::list::{Check, RunEnd, Shared};
 use super::{CheckResult, Claim};
+use tribunal_model::event::Fact;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Converges(Finding);
+pub(super) struct Converges {
+    readers: Standstill,
+    finding: Finding,
+}
 
 impl Check for Converges {
     const CLAIM: Claim = Claim {
@@ -34,17 +40,32 @@ impl Check for Converges {
         advisory: false,
     };
 
+    fn observes(fact: &Fact) -> bool {
+        Standstill::observes(fact)
+    }
+
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        if shared.promises.steady_readers.contains(&ctx.event.process) {
+            self.readers.observe(ctx.event);
+        }
+    }
+
     #[inline(always)]
-    fn follow(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>, change: ObservedChange<'_>) {
+    fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         match change {
-            ObservedChange::QuietTimeEnded { unsettled: None, .. } => self.0.judge(),
+            ObservedChange::QuietTimeEnded { unsettled: None, .. } => {
+                self.finding.judge();
+                if let Some((place, detail)) = self.readers.first(ctx, shared) {
+                    self.finding.violate(ctx, Some(place), detail);
+                }
+            }
             ObservedChange::QuietTimeEnded { unsettled: Some((place, detail)), fault } => {
-                self.0.judge();
-                self.0.violate_unless(ctx, fault, *place, detail.clone());
+                self.finding.judge();
+                self.finding.violate_unless(ctx, fault, *place, detail.clone());
             }
             ObservedChange::AssignmentChanged { group } => {
                 let detail = format!("{group} has another assignment, although nothing changed since it was stable");
-                self.0.violate(ctx, None, detail);
+                self.finding.violate(ctx, None, detail);
             }
             _ => {}
         }
@@ -52,6 +73,6 @@ impl Check for Converges {
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
         let promise = ClaimPromise::when(!end.promises.never_healed, "a fault is never ended");
-        self.0.result(&Self::CLAIM, promise, end)
+        self.finding.result(&Self::CLAIM, promise, end)
     }
 }

@@ -47,6 +47,8 @@ pub struct Promises {
     pub exactly_once: BTreeSet<String>,
     /// The checks that the expectation names: they always decide.
     pub named: BTreeSet<String>,
+    /// The consumers without a group that read on for as long as they live: their applications give no commands, and are quick.
+    pub steady_readers: BTreeSet<ProcessId>,
     /// What each client wants from when on. No check uses it, but the account does: a client that cannot begin is silent.
     pub begins: BTreeMap<ProcessId, Begin>,
 }
@@ -90,6 +92,7 @@ impl Default for Promises {
             read_committed: BTreeSet::new(),
             exactly_once: BTreeSet::new(),
             named: BTreeSet::new(),
+            steady_readers: BTreeSet::new(),
             begins: BTreeMap::new(),
         }
     }

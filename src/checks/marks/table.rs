@@ -139,6 +139,8 @@ marks! {
             ReplicaFact::BecameFollower { leader: None, .. },
         "deposed-leader-commits" "A leader that does not know of its successor raises its high watermark."
             ReplicaFact::HighWatermarkAdvanced { partition, .. } if before.is_deposed(event.process, *partition),
+        "isr-shrinks-for-lag" "A leader proposes an ISR without a follower that lags."
+            ReplicaFact::IsrProposed { isr, maximal, .. } if isr.len() < maximal.len(),
         "isr-shrinks-to-leader" "A leader proposes to go on alone."
             ReplicaFact::IsrProposed { isr, .. } if isr.len() == 1,
         "commit-beside-isr-proposal" "A leader commits while its proposal of an ISR is not answered."

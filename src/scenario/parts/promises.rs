@@ -49,8 +49,20 @@ impl Scenario {
             topic_defaults: self.cluster.topic_defaults.clone(),
             retention_patience: self.retention_patience(),
             named: self.expectation().map(Expectation::decided).unwrap_or_default(),
+            steady_readers: self.steady_readers(),
             begins: self.begins(),
         }
+    }
+
+    fn steady_readers(&self) -> BTreeSet<ProcessId> {
+        let is_steady = |consumer: &&ConsumerSpec| {
+            let (config, application) = (&consumer.setup.config, &consumer.setup.application);
+            // What it may take from one sign of life to the next; also after a broker has left its request unanswered.
+            let waits = [application.per_record, application.per_poll, config.fetch_max_wait, config.request_timeout];
+            let is_quick = waits.iter().all(|wait| wait.0 <= self.heal_time.0 / 4) && application.writes.is_none();
+            !consumer.setup.assign.is_empty() && consumer.commands.is_empty() && is_quick
+        };
+        self.consumers.iter().filter(is_steady).map(|consumer| consumer.setup.process).collect()
     }
 
     /// When producers have their first record, and consumers without a group begin to read.

@@ -393,3 +393,16 @@ fn the_end_that_readers_are_told_never_goes_back() {
         assert_eq!(later.violated().contains(&"latest-offset"), is_violated, "b{broker} says {end}");
     }
 }
+
+#[test]
+fn a_commit_of_a_former_generation_is_stale_although_its_member_has_the_partition_again() {
+    let mut cluster = cluster();
+    cluster.plan(CONSUMER, 2);
+    let mut late = cluster.clone();
+    cluster.commit(CONSUMER, 0);
+    assert!(cluster.violated().is_empty(), "{:?}", cluster.violated());
+    let decided = Step(u32::try_from(late.events.len()).expect("a short history"));
+    let (group, member) = (g1(), member(CONSUMER));
+    late.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset: Offset(0), member, epoch: 1, decided });
+    assert_eq!(late.violated(), ["no-stale-commit"]);
+}

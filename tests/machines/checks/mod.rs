@@ -7,6 +7,7 @@ mod fetched_offset;
 mod group;
 mod latest_offset;
 mod producer_sequences;
+mod progress;
 mod quorum;
 mod records;
 mod retention;

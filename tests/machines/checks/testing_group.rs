@@ -102,7 +102,12 @@ impl Cluster {
     /// The same, accepted at an earlier step.
     pub(super) fn commit_decided(&mut self, consumer: ProcessId, offset: u64, decided: Step) {
         let (group, member, offset) = (g1(), member(consumer), Offset(offset));
-        self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch: 1, decided });
+        let planned = self.events.iter().rev().find_map(|event| match &event.fact {
+            tribunal::event::Fact::Group(GroupFact::AssignmentDecided { assignment, .. }) => Some(assignment.epoch),
+            _ => None,
+        });
+        let epoch = planned.unwrap_or(1);
+        self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch, decided });
     }
 
     /// The committed records from here on, as a poll returns them.

@@ -93,6 +93,11 @@ impl ObservedGroup {
         self.view.member(member).is_some()
     }
 
+    /// Whether a classic group has an assignment of a later generation. With KIP-848 each member has an epoch of its own.
+    pub(super) fn is_former_generation(&self, generation: i32) -> bool {
+        self.kind() == GroupKind::Classic && (0..self.planned).contains(&generation)
+    }
+
     /// Whether the latest assignment has an owner for a partition.
     pub(super) fn plans(&self, partition: TopicPartition) -> bool {
         self.plan.contains_key(&partition)

@@ -1,7 +1,8 @@
 //! `no-stale-commit`: only a partition's current owner moves its group's committed offset (an owner may rewind).
 //!
 //! Promises: an offset is committed only for a member, as the coordinator sees it, and not for a partition of another member. A
-//! consumer without membership may commit only while the partition has no owner.
+//! consumer without membership may commit only while the partition has no owner. A member of a classic group commits in the
+//! generation of the latest assignment.
 //!
 //! A commit is judged by the state of the group when its coordinator accepted it; its event comes when it is committed.
 //!
@@ -20,7 +21,7 @@ pub(in super::super) struct NoStaleCommit {
 
 impl NoStaleCommit {
     fn judge(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &GroupFact) {
-        let GroupFact::OffsetCommitted { group, partition, offset, member, decided, .. } = fact else { return };
+        let GroupFact::OffsetCommitted { group, partition, offset, member, epoch, decided } = fact else { return };
         // An earlier coordinator accepted it, as part of a transaction.
         if *decided == Step::NONE {
             return;
@@ -37,6 +38,10 @@ impl NoStaleCommit {
             }
             Some(_) | None if !member.is_empty() && !known.has_member(member) => {
                 format!("{member} committed {offset} of {what} for {group}, but is not a member")
+            }
+            // Its partitions may have had another owner in between, who has committed more.
+            Some(_) | None if !member.is_empty() && known.is_former_generation(*epoch) => {
+                format!("{member} committed {offset} of {what} for {group} in generation {epoch}, which is over")
             }
             // Without a member id: a tool, or a consumer that assigns partitions to itself. They commit while no member owns any.
             Some(_) | None => return,

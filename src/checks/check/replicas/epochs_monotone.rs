@@ -3,11 +3,12 @@
 //! Promises: a later version of a partition has no lower leader epoch, and each version has one content, whichever controller emits
 //! it (a topic that is created again has another id, so its partitions are others). No server goes back to an earlier quorum epoch
 //! while it runs, and no voter does so across restarts, as a vote is on disk before it is sent. A server is excused if its disk was
-//! replaced, or lied about the quorum state file.
+//! replaced, or lied about the quorum state file. A leader counts no fetch that was sent in an earlier leader epoch (KIP-320).
 //!
 //! Violated: at a `PartitionChanged` whose leader epoch is below that of an earlier version or above that of a later one, or which
 //! repeats a version with another content; at a `QuorumRoleChanged`, `VoteCast`, `QuorumLeaderElected` or `MetadataCommitted` with
-//! a lower quorum epoch than before on the same server. Companions: `single-leader-per-epoch`, `election-safety`.
+//! a lower quorum epoch than before on the same server; at a `FollowerProgressed` of a follower that has not heard of the
+//! leader's epoch. Companions: `single-leader-per-epoch`, `election-safety`.
 //!
 //! Not exercised: no version of a partition and no quorum epoch followed another.
 
@@ -18,7 +19,8 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::quorum::is_quorum_state_doubtful;
 use crate::check::{CheckResult, Claim, Place};
-use tribunal_model::event::{ControllerFact, Fact, PartitionFacts, RaftFact, WorldFact};
+use tribunal_model::config::EpochFencing;
+use tribunal_model::event::{ControllerFact, Fact, PartitionFacts, RaftFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
@@ -26,6 +28,8 @@ pub(in crate::check) struct EpochsMonotone {
     versions: SortedMap<TopicPartition, Vec<Arc<PartitionFacts>>>,
     quorum: SortedMap<ProcessId, LeaderEpoch>,
     voters: SortedSet<ProcessId>,
+    /// The newest leader epoch in which each broker has followed.
+    followed: SortedMap<(TopicPartition, ProcessId), LeaderEpoch>,
     finding: Finding,
 }
 
@@ -75,6 +79,21 @@ impl EpochsMonotone {
         *known = epoch;
     }
 
+    /// A leader takes a fetch for an acknowledgement.
+    fn judge_fetch(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, follower: ProcessId) {
+        let Some(followed) = self.followed.get(&(partition, follower)).copied() else { return };
+        let leader = shared.ledger.partition(partition).and_then(|ledger| ledger.copy(ctx.event.process));
+        let Some(epoch) = leader.and_then(|copy| copy.leads).filter(|epoch| *epoch > followed) else { return };
+        if shared.promises.variants.epoch_fencing == EpochFencing::Kip320 {
+            let (name, what) = (ctx.names.process(follower), ctx.names.partition(partition));
+            self.finding.violate(
+                ctx,
+                None,
+                format!("{what}: its leader of {epoch} counts a fetch that {name} sent in {followed} or before"),
+            );
+        }
+    }
+
     /// The server is or was a voter.
     fn note_voter(&mut self, voter: ProcessId) {
         self.voters.insert(voter);
@@ -103,13 +122,27 @@ impl Check for EpochsMonotone {
     };
 
     fn observes(fact: &Fact) -> bool {
-        matches!(fact, Fact::Raft(_) | Fact::World(_) | Fact::Controller(ControllerFact::PartitionChanged { .. }))
+        matches!(
+            fact,
+            Fact::Raft(_)
+                | Fact::World(_)
+                | Fact::Controller(ControllerFact::PartitionChanged { .. })
+                | Fact::Replica(ReplicaFact::BecameFollower { .. } | ReplicaFact::FollowerProgressed { .. })
+        )
     }
 
-    fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
+    fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let process = ctx.event.process;
         match &ctx.event.fact {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => self.judge_partition(ctx, *partition, now),
+            Fact::Replica(ReplicaFact::BecameFollower { partition, epoch, .. }) => {
+                // After a restart it goes through older metadata again, while a fetch of its last life may still arrive.
+                let newest = self.followed.entry((*partition, process)).or_insert(*epoch);
+                *newest = (*epoch).max(*newest);
+            }
+            Fact::Replica(ReplicaFact::FollowerProgressed { partition, follower, .. }) => {
+                self.judge_fetch(ctx, shared, *partition, ProcessId::Broker(*follower));
+            }
             Fact::Raft(RaftFact::VotersChanged { voters }) => voters.voters.iter().for_each(|voter| self.note_voter(voter.voter)),
             Fact::Raft(RaftFact::VoteCast { epoch, .. }) => {
                 self.note_voter(process);
