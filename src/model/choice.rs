@@ -118,6 +118,7 @@ impl Subject {
 
     /// A message on its way: its API's number and whether it is a response tell it from other traffic on the link.
     #[must_use]
+    #[inline]
     pub fn message(from: ProcessId, to: ProcessId, api: u8, is_response: bool) -> Self {
         Self::link(from, to, u64::from(api) * 2 + u64::from(is_response))
     }

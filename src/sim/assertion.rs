@@ -1,13 +1,15 @@
 //! Catches failed assertions of machines. Such a failure is a result of the run, so it must not end the program or print to the
 //! terminal.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
 thread_local! {
-    /// `Some` while this thread runs a machine's step; the message of the panic, once there is one.
-    static GUARD: RefCell<Option<String>> = const { RefCell::new(None) };
+    /// Whether this thread runs a machine's step. Apart from the message, because it is set in every turn, and a flag costs nothing.
+    static IS_GUARDED: Cell<bool> = const { Cell::new(false) };
+    /// The message of the step's panic.
+    static MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
 static HOOK: Once = Once::new();
@@ -25,16 +27,18 @@ pub(crate) fn guarded(step: impl FnOnce()) -> Result<(), String> {
         }));
     });
     // A replay is guarded as a whole, and each of its steps too.
-    let outer = GUARD.replace(Some(String::new()));
+    let outer = IS_GUARDED.replace(true);
     let outcome = catch_unwind(AssertUnwindSafe(step));
-    let noted = GUARD.replace(outer).unwrap_or_default();
-    outcome.map_err(|_| noted)
+    IS_GUARDED.set(outer);
+    outcome.map_err(|_| MESSAGE.take())
 }
 
 /// Keeps the message of a panic inside a step. False when this thread runs no step.
 fn note(panic: &PanicHookInfo<'_>) -> bool {
-    GUARD.with_borrow_mut(|guard| {
-        let Some(noted) = guard else { return false };
+    if !IS_GUARDED.get() {
+        return false;
+    }
+    MESSAGE.with_borrow_mut(|noted| {
         let payload = panic.payload();
         let text = payload.downcast_ref::<&str>().copied().or_else(|| payload.downcast_ref::<String>().map(String::as_str));
         let location = panic.location().map_or_else(String::new, |location| format!(" at {}:{}", location.file(), location.line()));

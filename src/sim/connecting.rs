@@ -76,6 +76,9 @@ impl World {
 
     /// The connections that a process has opened and that do not exist yet.
     pub(super) fn connecting_of(&self, client: ProcessIndex) -> Vec<(ProcessId, Purpose)> {
+        if self.network.attempts.is_empty() {
+            return Vec::new();
+        }
         let connections = self.network.attempts.keys().filter_map(|number| self.network.get(*number));
         let own = connections.filter(|connection| connection.client == client);
         own.map(|connection| (self.id(connection.server), connection.purpose)).collect()

@@ -4,7 +4,7 @@ use std::panic::Location;
 
 use super::world::LocatedEvent;
 use crate::context::{Effect, Outbox};
-use crate::event::{Event, Fact};
+use crate::event::{Event, Fact, Purpose};
 use crate::ids::{ProcessId, Step};
 use crate::time::{Instant, Trail};
 
@@ -36,11 +36,10 @@ impl EventLog {
     }
 
     /// An empty outbox for the next turn, whose events are numbered from the next step.
-    pub(super) fn outbox(&mut self) -> Outbox {
-        let mut out = Outbox::starting_at(self.next_step);
-        out.events = std::mem::take(&mut self.spare_events);
-        out.effects = self.spare_effects.pop().unwrap_or_default();
-        out
+    #[inline]
+    pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
+        let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
+        Outbox { events, effects, next_step: self.next_step, effect_count: 0, last_effect, is_dead: false, connecting }
     }
 
     /// Adds the events of a turn; `next_step` is the one after its last event.

@@ -13,7 +13,7 @@ use super::process::{PendingInput, ProcessIndex, worse};
 use super::queue::Timer;
 use super::world::{ProcessChange, Turn, World};
 use crate::choice::{ChoiceKind, Choices, Odds, Subject};
-use crate::context::{Command, Effect, Input, Message, Moment, Outbox};
+use crate::context::{Command, Effect, Input, Message, Moment};
 use crate::event::canonical::Field;
 use crate::event::{CrashKind, DropReason, FaultIndex, WorldFact};
 use crate::files::{FilePath, Folder};
@@ -234,13 +234,15 @@ impl World {
         self.turn(index, Input::Heartbeat(message), trail)
     }
 
+    #[inline(always)]
     fn turn(&mut self, index: ProcessIndex, input: Input, trail: Trail) -> Turn {
         let (slot, now) = (&self.slots[index], self.now);
         let (mono, wall) = (slot.clock.mono(now), slot.clock.wall(now));
         let moment = Moment { at: now, process: slot.id, incarnation: slot.incarnation, mono, wall, trail };
         let last_effect = slot.pending_crash.map(|crash| crash.last_effect);
         self.faults.add_impact(slot.clock_fault, |impact| impact.readings_skewed += 1);
-        Turn::new(index, moment, input, Outbox { last_effect, connecting: self.connecting_of(index), ..self.events.outbox() })
+        let connecting = self.connecting_of(index);
+        Turn::new(index, moment, input, self.events.outbox(last_effect, connecting))
     }
 
     /// Sets the timer for the machine's next deadline, not before `earliest`.

@@ -152,9 +152,11 @@ impl TimerTree {
         let mut number = self.width() + index;
         let Some(entry) = self.least.get_mut(number) else { return NEVER };
         let before = std::mem::replace(entry, at);
+        // The least time on the way up stays in a register, and is compared with the sibling's alone.
+        let mut least = at;
         while number > 1 {
+            least = least.min(self.at(number ^ 1));
             number /= 2;
-            let least = self.at(2 * number).min(self.at(2 * number + 1));
             match self.least.get_mut(number) {
                 Some(entry) if *entry != least => *entry = least,
                 // The least of this subtree has not changed, so those above it have not either.
@@ -166,11 +168,12 @@ impl TimerTree {
 
     /// The timer that is due first, and whether others are due at the same time.
     fn first_timer(&self) -> (usize, bool) {
-        let (first, mut number, mut is_shared) = (self.first(), 1, false);
-        while number < self.width() {
-            let (left, right) = (self.at(2 * number) == first, self.at(2 * number + 1) == first);
-            is_shared |= left && right;
-            number = if left { 2 * number } else { 2 * number + 1 };
+        let (pairs, _) = self.least.as_chunks::<2>();
+        let (mut number, mut is_shared) = (1, false);
+        // The children of node n are pair n, and leaves have none. One of the two has the earliest time.
+        while let Some([left, right]) = pairs.get(number) {
+            is_shared |= left == right;
+            number = 2 * number + usize::from(right < left);
         }
         (number - self.width(), is_shared)
     }
@@ -228,12 +231,13 @@ impl EventQueue {
         self.set_timer(Self::timer_index(process, timer), at);
     }
 
+    #[inline]
     fn set_timer(&mut self, index: usize, at: Instant) {
         let Some(tie) = self.ties.get_mut(index) else { return };
         let tie = std::mem::replace(tie, UNDRAWN);
         let before = self.timers.set(index, at);
         // `draw_timer` searches only `tied`, so that must have all timers of its instant and no other.
-        if self.tied.count() > 0 {
+        if (before == self.tied.at || at == self.tied.at) && self.tied.count() > 0 {
             if before == self.tied.at {
                 self.tied.remove(index, tie);
             }

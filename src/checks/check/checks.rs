@@ -17,7 +17,7 @@ use super::promises::Promises;
 use crate::check::shared::run_state::RunState;
 use crate::check::shared::state::{Listeners, SharedState};
 use crate::trace::Names;
-use tribunal_model::event::{ConnectionNumber, Event};
+use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
 use tribunal_model::time::Duration;
 
 /// All checks of a run, and the state that they share.
@@ -103,6 +103,19 @@ impl Checks {
 
     /// `sender`: the connection of the record that the event may tell of.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
+        // Two thirds of all events. The copy of `judge` here is compiled for them alone, and most of it vanishes.
+        if let Fact::Network(fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) = &event.fact {
+            self.judge(event);
+            if let Some(account) = &mut self.account {
+                account.observe_message(event, fact);
+            }
+            return;
+        }
+        self.observe_other(event, sender);
+    }
+
+    #[inline(never)]
+    fn observe_other(&mut self, event: &Event, sender: ConnectionNumber) {
         if let Some(account) = &mut self.account {
             account.prepare(event, &self.state.ledger);
         }
@@ -112,6 +125,7 @@ impl Checks {
         }
     }
 
+    #[inline(always)]
     fn judge(&mut self, event: &Event) {
         let Self { state, checks, .. } = self;
         state.wake(&mut Listeners { event, checks });

@@ -11,6 +11,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{Incarnation, Offset};
 
 impl Counts {
+    #[inline]
     pub fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Network(fact) => self.count_network(fact),

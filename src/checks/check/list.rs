@@ -121,6 +121,7 @@ macro_rules! checks {
             }
 
             /// Passes an event to every check that observes its fact.
+            #[inline(always)]
             pub(super) fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
                 // The compiler knows the kind of the fact in each arm, and leaves only the checks that observe some of that kind. Without
                 // the numbers it would take the arms for one.
@@ -141,6 +142,7 @@ macro_rules! checks {
             }
 
             /// Passes an event to every check that judges its fact before the shared state takes it up.
+            #[inline(always)]
             pub(super) fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
                 $(if <$check>::precedes(&ctx.event.fact) {
                     self.$name.before(ctx, shared);

@@ -37,6 +37,7 @@ pub struct Marks {
 
 impl Marks {
     /// Takes up an event. Events come in the order of their steps.
+    #[inline]
     pub fn observe(&mut self, event: &Event) {
         // Two thirds of all events. No mark is about them, and nothing changes with them.
         if let Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }) = &event.fact {

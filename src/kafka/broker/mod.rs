@@ -312,6 +312,8 @@ impl Machine for Broker {
             self.transactions.next_deadline(),
             self.new_partitions.next_deadline(),
         ];
-        deadlines.iter().flatten().min().copied()
+        // After every turn. Plain numbers are compared without a branch.
+        let never = Instant(u64::MAX);
+        Some(deadlines.into_iter().fold(never, |first, at| first.min(at.unwrap_or(never)))).filter(|first| *first != never)
     }
 }

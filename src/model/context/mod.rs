@@ -123,6 +123,7 @@ pub struct Context<'a> {
 
 impl<'a> Context<'a> {
     /// The window of one turn.
+    #[inline]
     pub fn new(moment: Moment, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
         disk.set_wall(moment.wall);
         Self { moment, disk, choices, out, disk_failures: Vec::new() }
@@ -263,6 +264,7 @@ impl<'a> Context<'a> {
         self.out.effects.push(Effect::Send(Outgoing { sent, origin, to: client, payload }));
     }
 
+    #[inline]
     fn emit_at(&mut self, fact: Fact, trail: Trail, source: &'static Location<'static>) -> Step {
         let step = self.out.next_step;
         if self.out.is_dead {

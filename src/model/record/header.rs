@@ -64,6 +64,7 @@ impl BatchHeader {
     ///
     /// Errors: [`StorageError::Truncated`] below 61 bytes; [`StorageError::Corrupt`] for an impossible field (another magic, a negative length,
     /// an offset that is too large).
+    #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, StorageError> {
         let mut input = bytes.get(..HEADER_BYTES).ok_or(StorageError::Truncated("batch header"))?;
         let base_offset = natural_64(input.get_i64()).ok_or_else(|| corrupt("negative base offset"))?;

@@ -77,6 +77,11 @@ impl DiskFile {
         if count == 0 {
             return Some(Bytes::new());
         }
+        // Followers and consumers read what was appended last, so that is tried before a search.
+        if let Some((start, last)) = self.blocks.last().and_then(|block| block.chunks.last()).filter(|(start, _)| *start <= at) {
+            let skip = usize::try_from(at - start).ok()?;
+            return Some(last.slice(skip..skip + usize::try_from(count).ok()?));
+        }
         let mut parts = self.chunks_from(at);
         let (start, first) = parts.next()?;
         let skip = usize::try_from(at - start).ok()?;

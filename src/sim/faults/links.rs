@@ -82,6 +82,7 @@ impl LinkFaults {
     }
 
     /// What faults do to a message on a link that is not cut. `message` is `None` for a reset.
+    #[inline]
     pub(in crate::sim) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
         let mut faults = MessageFaults::default();
         for LinkFault { fault, effect, only, .. } in self.0.iter().filter(|link_fault| link_fault.holds(from, to)) {

@@ -222,6 +222,13 @@ impl AccountFold {
         }
     }
 
+    /// Takes up a message that is sent or delivered, which changes no log, instead of `prepare` and `observe`.
+    #[inline]
+    pub(super) fn observe_message(&mut self, event: &Event, fact: &tribunal_model::event::NetworkFact) {
+        self.now = event.at;
+        self.late.observe(event, fact);
+    }
+
     /// After the ledger applied it. `sender`: see [`Sends`].
     pub(super) fn observe(&mut self, event: &Event, ledger: &Ledger, sender: ConnectionNumber) {
         self.now = event.at;

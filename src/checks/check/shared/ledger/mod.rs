@@ -30,21 +30,30 @@ use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, Proc
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ledger {
     indexes: SortedMap<TopicPartition, usize>,
+    /// The index of the partition that was changed last: every check that hears of the change asks for it.
+    last: usize,
     partitions: Vec<PartitionLedger>,
 }
 
 impl Ledger {
     /// The ledger of a partition, created if it is new.
     pub(in crate::check) fn partition_mut(&mut self, partition: TopicPartition) -> &mut PartitionLedger {
-        let index = *self.indexes.entry(partition).or_insert_with(|| {
-            self.partitions.push(PartitionLedger::new(partition));
-            self.partitions.len() - 1
-        });
-        self.partitions.get_mut(index).expect("every index in the table is one of the list")
+        if self.last_changed().is_none_or(|last| last.partition != partition) {
+            self.last = *self.indexes.entry(partition).or_insert_with(|| {
+                self.partitions.push(PartitionLedger::new(partition));
+                self.partitions.len() - 1
+            });
+        }
+        self.partitions.get_mut(self.last).expect("every index in the table is one of the list")
     }
 
     pub(in crate::check) fn partition(&self, partition: TopicPartition) -> Option<&PartitionLedger> {
-        self.indexes.get(&partition).and_then(|index| self.partitions.get(*index))
+        let last = self.last_changed().filter(|last| last.partition == partition);
+        last.or_else(|| self.partitions.get(*self.indexes.get(&partition)?))
+    }
+
+    fn last_changed(&self) -> Option<&PartitionLedger> {
+        self.partitions.get(self.last)
     }
 
     /// A partition of which a change is told: the state knows it by then.

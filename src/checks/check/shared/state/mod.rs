@@ -34,7 +34,7 @@ use crate::check::storage::Keeping;
 use crate::check::transactions::CoordinatedIds;
 use crate::check::transactions::applications::ApplicationTransactions;
 use crate::trace::Names;
-use tribunal_model::event::{Event, Fact, GroupId, GroupKind};
+use tribunal_model::event::{Event, Fact, GroupId, GroupKind, NetworkFact};
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant};
@@ -107,6 +107,7 @@ impl SharedState {
     }
 
     /// The process of an event is awake, whatever it did before. This comes first: what is due is looked for among processes at work.
+    #[inline(always)]
     pub(in crate::check) fn wake(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
         self.counts.observe(event);
@@ -116,12 +117,20 @@ impl SharedState {
     }
 
     /// Takes an event up.
+    #[inline(always)]
     pub(in crate::check) fn apply(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
         // Before the event counts: it may be the next disturbance, and the state at the end of the quiet time is meant.
         if self.quiet.is_due(event.at) {
             self.examine(checks);
         }
+        if !matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) {
+            self.apply_fact(checks);
+        }
+    }
+
+    fn apply_fact(&mut self, checks: &mut Listeners<'_>) {
+        let event = checks.event;
         match &event.fact {
             Fact::Network(fact) => self.apply_network(event, fact),
             Fact::Log(fact) => self.apply_log(checks, fact),
