@@ -165,6 +165,7 @@ impl<M: Member> Cluster<M> {
             Some(seat) => {
                 (seat.server.machine, seat.server.incarnation) = (machine, seat.server.incarnation.next());
                 (seat.is_up, seat.began) = (true, began);
+                seat.server.kill_after(None);
             }
             None => {
                 let server = Server::with_luck(process, machine, self.luck.clone());
@@ -181,7 +182,12 @@ impl<M: Member> Cluster<M> {
         self.in_flight.retain(|letter| letter.to != process);
     }
 
-    /// The same, and what it sent last is lost; with `is_noticed`, the others learn of it as far as their connections tell.
+    /// After so many effects of the server's, nothing of what it does happens any more, until it is started again.
+    pub fn kill_after(&mut self, process: ProcessId, effects: u32) {
+        self.servers.get_mut(&process).expect("it was started once").server.kill_after(Some(effects));
+    }
+
+    /// Crashes a process, and what it sent last is lost; with `is_noticed`, the others learn of it as far as their connections tell.
     pub fn kill(&mut self, process: ProcessId, is_noticed: bool) {
         self.crash(process);
         self.in_flight.retain(|letter| letter.from != process);

@@ -25,7 +25,7 @@ use crate::golden::controller_requests::{self, Known};
 use crate::golden::controller_words::picture;
 use crate::golden::groups::Groups;
 use crate::golden::scripts::{Outcome, rest, run_all, span_of};
-use crate::golden::{cluster_clients, cluster_disks};
+use crate::golden::{cluster_brokers, cluster_clients, cluster_disks};
 
 /// The cluster, what the script plays, and how much of it was shown.
 pub struct World {
@@ -35,10 +35,12 @@ pub struct World {
     /// The ids of topics as the controllers last knew them: a deleted topic keeps its id here.
     topics: BTreeMap<String, TopicId>,
     /// What registrations were answered with.
-    broker_epochs: BTreeMap<BrokerId, BrokerEpoch>,
+    pub broker_epochs: BTreeMap<BrokerId, BrokerEpoch>,
     requested: BTreeMap<CorrelationId, Sent>,
     /// So much time passes after each request.
     patience: Duration,
+    /// The present request is delivered, and no time passes after it.
+    is_hasty: bool,
     watched: BTreeSet<String>,
     answers_shown: usize,
     events_shown: usize,
@@ -67,6 +69,11 @@ fn groups_do_what_the_golden_scripts_say() {
 }
 
 #[test]
+fn a_controller_decides_what_the_scripts_say() {
+    run_all("controller", World::new);
+}
+
+#[test]
 fn controllers_take_over_from_each_other_as_the_scripts_say() {
     run_all("controller_quorum", World::new);
 }
@@ -74,7 +81,7 @@ fn controllers_take_over_from_each_other_as_the_scripts_say() {
 impl goldenscript::Runner for World {
     type Command = Command;
 
-    fn run(&mut self, command: &Command, _: &Hints) -> Outcome<String> {
+    fn run(&mut self, command: &Command, hints: &Hints) -> Outcome<String> {
         let Some(mut command) = ClusterCommand::run(command, &mut self.cluster)? else { return Ok(self.report()) };
         let words = command.args.iter().filter(|word| matches!(word, Argument::Positional(_))).map(|word| format!(" {word}"));
         let words: String = words.collect();
@@ -82,11 +89,20 @@ impl goldenscript::Runner for World {
         let mut args = command.consume_args();
         self.groups.group_of(&mut args);
         self.learn_topics();
+        self.is_hasty = hints.tags.contains("uncommitted");
         match command.name.as_str() {
             "cluster" => self.start(&mut args)?,
             "groups" => self.begin_groups()?,
             "patience" => self.patience = span_of(args.next_pos())?,
             "watch" => self.watched = rest(&mut args).into_iter().collect(),
+            "stand_still" => {
+                self.cluster.now = self.cluster.now.plus(span_of(args.next_pos())?);
+                self.cluster.run(self.patience);
+            }
+            "kill_after" => {
+                let effects = args.next_pos().ok_or("how many effects?")?.parse()?;
+                self.cluster.kill_after(server.ok_or("which server?")?, effects);
+            }
             "state" => self.show_replicas(),
             "show" => self.show_image(server.ok_or("of which controller?")?)?,
             "find" => self.find_coordinator(),
@@ -99,6 +115,7 @@ impl goldenscript::Runner for World {
                     self.ask(CLIENT, server, request, format!("join{words}"), name.clone());
                 }
             }
+            name if cluster_brokers::run(self, name, server, &mut args)? => {}
             name if cluster_disks::run(self, name, server, &mut args)? => {}
             name => {
                 let (from, request, member) = self.request(name, server, &mut args)?;
@@ -128,6 +145,7 @@ impl World {
             broker_epochs: BTreeMap::new(),
             requested: BTreeMap::new(),
             patience: Duration::ZERO,
+            is_hasty: false,
             watched: BTreeSet::new(),
             answers_shown: 0,
             events_shown: 0,
@@ -139,6 +157,9 @@ impl World {
         if let Some(controllers) = args.take_key("controllers") {
             // Voters that wait equally long would split the votes for ever.
             self.cluster = Cluster::of(controllers.parse()?, Choices::new(7, Luck::Seeded, &[]));
+        }
+        if let Some(latency) = args.take_key("latency") {
+            self.cluster.latency = span_of(Some(latency))?;
         }
         self.cluster.halts = Some(Vec::new());
         // All groups have one coordinator.
@@ -182,6 +203,10 @@ impl World {
         server: Option<ProcessId>,
         args: &mut ArgumentConsumer<'_>,
     ) -> Outcome<(ProcessId, Request, String)> {
+        if name == "fetch_metadata" {
+            let (from, request) = cluster_brokers::metadata_fetch(args)?;
+            return Ok((from, request, String::new()));
+        }
         let asked = server.and_then(|server| self.controller(server)).or_else(|| self.controllers().next());
         if let Some(controller) = asked {
             let known = Known { epochs: &self.broker_epochs, image: controller.image() };
@@ -198,17 +223,19 @@ impl World {
         Ok((CLIENT, self.groups.request(name, &member, args, &id_of)?, member))
     }
 
-    fn ask(&mut self, from: ProcessId, server: Option<ProcessId>, request: Request, words: String, member: String) {
+    pub fn ask(&mut self, from: ProcessId, server: Option<ProcessId>, request: Request, words: String, member: String) {
         let server = server.unwrap_or(self.groups.coordinator);
         let correlation = self.cluster.ask_as(from, server, request);
         self.requested.insert(correlation, Sent { words, member });
-        if self.patience > Duration::ZERO {
+        if self.is_hasty {
+            self.cluster.deliver_all();
+        } else if self.patience > Duration::ZERO {
             self.cluster.run(self.patience);
         }
         self.note_news();
     }
 
-    fn controller(&self, process: ProcessId) -> Option<&Controller> {
+    pub fn controller(&self, process: ProcessId) -> Option<&Controller> {
         self.cluster.node(process).and_then(|node| node.controller())
     }
 

@@ -32,6 +32,7 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             let rule = DiskRule { kind, only, left, id: FaultIndex(0), luck: 3, stall: Duration::ZERO };
             world.cluster.disk(server).add_rule(rule);
         }
+        "fail_disk" => world.cluster.disk(server).set_failing(true),
         "room" => {
             let disk = world.cluster.disk(server);
             let room: u64 = args.next_pos().ok_or("how many bytes?")?.parse()?;

@@ -5,11 +5,17 @@ use tribunal::protocol::{ConfigSource, MetadataPartition, MetadataTopic, Respons
 
 use crate::golden::{controller_words, groups_words};
 
-/// Whether a word after `watch` means this fact: its name, or `groups`, `disks` or `quorum`.
+/// Whether a word after `watch` means this fact: its name, or `groups`, `disks`, `controller` or `quorum`.
 pub fn is_about(word: &str, fact: &Fact) -> bool {
     match word {
         "groups" => matches!(fact, Fact::Group(_)),
         "disks" => is_about_disks(fact),
+        "controller" => {
+            matches!(
+                fact,
+                Fact::Controller(_) | Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::MetadataCommitted { .. })
+            )
+        }
         "quorum" => match fact {
             // One feature shows that they are set.
             Fact::Controller(ControllerFact::FeatureChanged { feature, .. }) => feature.as_str() == "elr",
@@ -41,6 +47,7 @@ pub fn line(fact: &Fact) -> Option<String> {
         Fact::Group(fact) => groups_words::fact(fact),
         Fact::Controller(fact) => controller_words::decision(fact),
         Fact::Raft(RaftFact::QuorumLeaderElected { epoch }) => format!("leads the quorum in {epoch}"),
+        Fact::Raft(RaftFact::MetadataCommitted { end, .. }) => format!("committed to {end}"),
         Fact::Raft(RaftFact::SnapshotTaken { end, .. }) => format!("takes a snapshot of all below {end}"),
         Fact::Replica(fact) => of_replica(fact)?,
         Fact::Log(fact) => of_log(fact)?,

@@ -1,0 +1,85 @@
+//! Brokers that a script about a cluster plays itself, because it has not started them. They ask k1, unless a command names another.
+
+use std::sync::Arc;
+
+use goldenscript::ArgumentConsumer;
+use tribunal::ids::{BrokerId, Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
+use tribunal::protocol::{BrokerHeartbeatRequest, BrokerRegistrationRequest, FetchPartition, FetchRequest, ReplicaState, Request};
+use tribunal::time::Duration;
+
+use crate::golden::cluster::World;
+use crate::golden::controller_requests::broker;
+use crate::golden::scripts::{Outcome, rest};
+
+/// `broker.heartbeat.interval.ms` of the profile `fast`.
+const HEARTBEAT: Duration = Duration::from_millis(200);
+
+/// Runs a command for such brokers. Returns false if it is another command.
+pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut ArgumentConsumer<'_>) -> Outcome<bool> {
+    let server = server.unwrap_or(ProcessId::Controller(1));
+    match name {
+        "admit" => {
+            let incarnation = Incarnation(args.take_key("life").map_or(Ok(1), str::parse)?);
+            let rack = args.take_key("rack").map(|rack| Arc::new(rack.to_owned()));
+            for broker in brokers(args)? {
+                let request = BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch: None, rack: rack.clone() };
+                world.ask(ProcessId::Broker(broker), Some(server), request.into(), String::new(), String::new());
+                // Of all this only the last heartbeat is shown.
+                world.skip_news();
+                let request = heartbeat(world, server, broker)?;
+                world.ask(ProcessId::Broker(broker), Some(server), request, format!("admit {broker}"), String::new());
+            }
+        }
+        "keep_alive" => {
+            let ms: u64 = args.take_key("for").ok_or("for how long?")?.parse()?;
+            let brokers = brokers(args)?;
+            for _ in 0..ms / HEARTBEAT.as_millis() {
+                for broker in brokers.iter().copied() {
+                    let request = heartbeat(world, server, broker)?;
+                    world.cluster.ask_as(ProcessId::Broker(broker), server, request);
+                }
+                world.cluster.run(HEARTBEAT);
+            }
+        }
+        _ => return Ok(false),
+    }
+    Ok(true)
+}
+
+fn brokers(args: &mut ArgumentConsumer<'_>) -> Outcome<Vec<BrokerId>> {
+    rest(args).iter().map(|name| broker(name)).collect()
+}
+
+/// A heartbeat of a broker that has all of the metadata, and asks for no change.
+fn heartbeat(world: &World, server: ProcessId, broker: BrokerId) -> Outcome<Request> {
+    let current_metadata_offset = world.controller(server).ok_or("it is no controller that is up")?.image().end();
+    let epoch = world.broker_epochs.get(&broker).copied().unwrap_or_default();
+    let (want_fence, want_shut_down, offline_replicas) = (false, false, Vec::new());
+    Ok(BrokerHeartbeatRequest { broker, epoch, current_metadata_offset, want_fence, want_shut_down, offline_replicas }.into())
+}
+
+/// A broker fetches the metadata log.
+pub fn metadata_fetch(args: &mut ArgumentConsumer<'_>) -> Outcome<(ProcessId, Request)> {
+    let follower = broker(args.next_pos().ok_or("who fetches?")?)?;
+    let number = |text: &str| text.parse::<u32>();
+    let item = FetchPartition {
+        partition: TopicPartition::METADATA,
+        current_leader_epoch: args.take_key("epoch").map(number).transpose()?.map(LeaderEpoch),
+        fetch_offset: Offset(args.take_key("from").map_or(Ok(0), str::parse)?),
+        last_fetched_epoch: args.take_key("last-epoch").map(number).transpose()?.map(LeaderEpoch),
+        log_start_offset: Offset::ZERO,
+        partition_max_bytes: 1 << 20,
+    };
+    let replica = Some(ReplicaState { broker: follower, epoch: None, directory: None });
+    let max_wait = Duration::from_millis(50);
+    let request = FetchRequest {
+        replica,
+        max_wait,
+        min_bytes: 1,
+        max_bytes: 1 << 20,
+        rack: None,
+        isolation: tribunal::config::IsolationLevel::ReadUncommitted,
+        partitions: vec![item],
+    };
+    Ok((ProcessId::Broker(follower), request.into()))
+}
