@@ -1,5 +1,77 @@
 //! Replication: a replica as leader and as follower, the ISR, the high watermark, and the requests that wait for it.
 //!
+//! ## Three replicas, moved by hand
+//!
+//! A replica knows only what it is told. Here a record is appended, copied and committed, without a broker or a network:
+//!
+//! ```
+//! use std::sync::Arc;
+//!
+//! use tribunal::choice::{Choices, Luck};
+//! use tribunal::config::{Profile, TopicConfig, Variants};
+//! use tribunal::context::{Context, Moment, Outbox};
+//! use tribunal::event::{Acks, PartitionFacts};
+//! use tribunal::ids::{BrokerId, Incarnation, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
+//! use tribunal::log::PartitionLog;
+//! use tribunal::protocol::{FetchPartition, ReplicaState};
+//! use tribunal::record::BatchBuilder;
+//! use tribunal::replica::{LeaderOffsets, Membership, Partition, Reader, ReplicaSetup, Rules};
+//! use tribunal::sim::disk::SimDisk;
+//! use tribunal::time::{Duration, Instant, Timestamp, Trail};
+//!
+//! const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
+//!
+//! /// One turn of a broker: a `Context` is its clock, its disk and the place where its events go.
+//! fn turn<T>(me: BrokerId, disk: &mut SimDisk, act: impl FnOnce(&mut Context<'_>) -> T) -> T {
+//!     let (process, at, wall) = (ProcessId::Broker(me), Instant::ZERO, Timestamp::RUN_START);
+//!     let moment = Moment { at, process, incarnation: Incarnation(1), mono: at, wall, trail: Trail::NONE };
+//!     act(&mut Context::new(moment, disk, &mut Choices::new(0, Luck::None, &[]), &mut Outbox::default()))
+//! }
+//!
+//! // The controller has decided: b1 leads, and all three are in sync.
+//! let (b1, b2, b3, members) = (BrokerId(1), BrokerId(2), BrokerId(3), Membership::default());
+//! let decided = PartitionFacts { leader: Some(b1), isr: [b1, b2, b3].into_iter().collect(), ..PartitionFacts::new(vec![b1, b2, b3]) };
+//! let [(_, mut leader, mut disk), mut followers @ ..] = [b1, b2, b3].map(|me| {
+//!     let mut disk = SimDisk::default();
+//!     let replica = turn(me, &mut disk, |cx| {
+//!         let setup = ReplicaSetup { me, lag_time_max: Duration::from_secs(30), variants: Variants::default(), rules: Rules::default() };
+//!         let log = PartitionLog::create(ORDERS, TopicConfig::of(Profile::Kafka), cx).expect("the disk works");
+//!         let mut replica = Partition::new(Arc::new(setup), log, Offset::ZERO);
+//!         if me == b1 { replica.become_leader(&decided, &members, cx) } else { replica.become_follower(&decided, cx) };
+//!         replica
+//!     });
+//!     (me, replica, disk)
+//! });
+//!
+//! let mut batch = BatchBuilder::new(Timestamp::RUN_START);
+//! batch.append(Timestamp::RUN_START, Some(b"Bob"), Some(b"two cups"), &[]);
+//! turn(b1, &mut disk, |cx| leader.append(&batch.build(), Acks::All, &members, cx))?;
+//!
+//! // Each follower fetches three times. After each round: the high watermark of the leader, and that of b3.
+//! let mut rounds = Vec::new();
+//! for _ in 0..3 {
+//!     for (broker, follower, its_disk) in &mut followers {
+//!         let (fetch_offset, last_fetched_epoch) = follower.fetch_position();
+//!         let (partition, current_leader_epoch, log_start_offset) = (ORDERS, follower.epoch(), Offset::ZERO);
+//!         let fetch = FetchPartition {
+//!             partition, current_leader_epoch, fetch_offset, last_fetched_epoch, log_start_offset, partition_max_bytes: 1 << 20,
+//!         };
+//!         let found = turn(b1, &mut disk, |cx| leader.read(&fetch, Reader::Replica, 1 << 20, cx))?;
+//!         // The offset from which a follower fetches is its acknowledgement of all before it.
+//!         let from = ReplicaState { broker: *broker, epoch: None, directory: None };
+//!         turn(b1, &mut disk, |cx| leader.record_fetch(from, &fetch, &members, cx))?;
+//!         let offsets = LeaderOffsets { high_watermark: found.high_watermark, log_start: found.log_start_offset };
+//!         turn(*broker, its_disk, |cx| follower.append_fetched(&found.batches, offsets, cx))?;
+//!     }
+//!     rounds.push((leader.high_watermark().0, followers[1].1.high_watermark().0));
+//! }
+//! // The first round copies the record, the second one commits it, and in the third one b3 learns that.
+//! assert_eq!(rounds, [(0, 0), (1, 0), (1, 1)]);
+//! # Ok::<(), tribunal::error::ErrorCode>(())
+//! ```
+//!
+//! ## The files
+//!
 //! * [`partition`]: a replica, its role, and all transitions between roles.
 //! * [`leader`]: appending, the follower's fetch as acknowledgement, and **where the high watermark is advanced**:
 //!   [`Partition::advance_high_watermark`].
