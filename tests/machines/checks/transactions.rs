@@ -250,3 +250,22 @@ fn each_record_has_one_committed_result() {
     never.commit_input(3);
     assert_eq!(never.anomalies(), ["exactly-once"]);
 }
+
+#[test]
+fn what_a_deposed_coordinator_reports_late_does_not_count() {
+    let violated = |late_from: u16| {
+        let mut cluster = Cluster::new();
+        for (broker, epoch) in [(3, 0), (1, 1)] {
+            let epoch = tribunal::ids::LeaderEpoch(epoch);
+            cluster.push(b(broker), TransactionFact::TransactionsLoaded { partition: ORDERS, epoch, transactions: 1 });
+        }
+        cluster.decide(TransactionState::CompleteAbort, &[]);
+        let (state, partitions, timeout) = (TransactionState::PrepareAbort, vec![ORDERS], Duration::from_secs(60));
+        let now = Arc::new(TransactionFacts { producer: IDENTITY, state, partitions, timeout, started: None });
+        cluster.push(b(late_from), TransactionFact::TransactionChanged { id: shop(), now });
+        cluster.wait(QUIET);
+        cluster.finish();
+        cluster.violated().contains(&"transactions-complete")
+    };
+    assert_eq!((violated(3), violated(1)), (false, true));
+}

@@ -14,38 +14,59 @@ pub(super) mod read_committed;
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
 
-use tribunal_model::event::{TransactionFact, TransactionFacts, TransactionState, TransactionalId};
-use tribunal_model::ids::{ProcessId, ProducerId, TopicPartition};
+use crate::check::shared::ledger::Ledger;
+use tribunal_model::event::{TransactionFact, TransactionFacts, TransactionState, TransactionalId, offsets_partition};
+use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, ProducerId, TopicPartition};
 
 /// The newest committed state of every transactional id, with its coordinator.
 #[derive(Clone, Debug, Default)]
-pub(super) struct CoordinatedIds(SortedMap<TransactionalId, (ProcessId, Arc<TransactionFacts>)>);
+pub(super) struct CoordinatedIds {
+    ids: SortedMap<TransactionalId, (ProcessId, Arc<TransactionFacts>)>,
+    /// The newest coordinator of each partition of the transaction topic, with its epoch. An earlier one may still report what its
+    /// successor has long gone past.
+    coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
+    /// The number of partitions of that topic.
+    partitions: u32,
+}
 
 impl CoordinatedIds {
-    pub(super) fn apply(&mut self, coordinator: ProcessId, fact: &TransactionFact) {
+    pub(super) fn apply(&mut self, coordinator: ProcessId, fact: &TransactionFact, ledger: &Ledger) {
         match fact {
-            TransactionFact::TransactionChanged { id, now } | TransactionFact::TransactionLoaded { id, now } => {
-                self.0.insert(Arc::clone(id), (coordinator, Arc::clone(now)));
+            TransactionFact::TransactionsLoaded { partition, epoch, .. } => {
+                let count = ledger.data_partitions().filter(|other| other.partition.topic == partition.topic).count();
+                self.partitions = u32::try_from(count).unwrap_or(u32::MAX);
+                let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, coordinator));
+                *newest = (*epoch, coordinator).max(*newest);
+            }
+            TransactionFact::TransactionChanged { id, now } | TransactionFact::TransactionLoaded { id, now }
+                if !self.is_deposed(coordinator, id) =>
+            {
+                self.ids.insert(Arc::clone(id), (coordinator, Arc::clone(now)));
             }
             TransactionFact::TransactionalIdExpired { id } => {
-                self.0.remove(id);
+                self.ids.remove(id);
             }
             _ => {}
         }
     }
 
+    fn is_deposed(&self, coordinator: ProcessId, id: &TransactionalId) -> bool {
+        let newest = self.coordinators.get(&offsets_partition(id, self.partitions.max(1)));
+        newest.is_some_and(|(_, newest)| *newest != coordinator)
+    }
+
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.ids.is_empty()
     }
 
     /// The transactions whose end is decided, and whose markers are not all written, with their coordinators.
     pub(super) fn prepared(&self) -> impl Iterator<Item = (ProcessId, &TransactionalId, TransactionState)> {
-        let prepared = self.0.iter().filter(|(_, (_, now))| now.state.is_prepared());
+        let prepared = self.ids.iter().filter(|(_, (_, now))| now.state.is_prepared());
         prepared.map(|(id, (coordinator, now))| (*coordinator, id, now.state))
     }
 
     /// Whether the coordinator will end a producer's transaction in this partition.
     pub(super) fn has(&self, producer: ProducerId, partition: TopicPartition) -> bool {
-        self.0.values().any(|(_, now)| now.producer.id == producer && now.partitions.contains(&partition))
+        self.ids.values().any(|(_, now)| now.producer.id == producer && now.partitions.contains(&partition))
     }
 }

@@ -139,7 +139,7 @@ impl SharedState {
             Fact::Controller(fact) => self.apply_controller(checks, fact),
             Fact::Raft(fact) => self.apply_raft(checks, fact),
             Fact::Group(fact) => self.apply_group(checks, fact),
-            Fact::Transaction(fact) => self.coordinated.apply(checks.event.process, fact),
+            Fact::Transaction(fact) => self.coordinated.apply(checks.event.process, fact, &self.ledger),
             Fact::Fault(fact) => self.apply_fault(event, fact),
             Fact::World(fact) => self.apply_world(checks, fact),
         }
