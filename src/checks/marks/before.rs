@@ -25,6 +25,8 @@ struct Leader {
 struct Replica {
     end: Offset,
     high_watermark: Offset,
+    /// Its cleaner has begun, and not ended.
+    is_cleaning: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -99,6 +101,10 @@ impl Before {
 
     pub(super) fn end(&self, process: ProcessId, partition: TopicPartition) -> Offset {
         self.replicas.get(&(partition, process)).map_or(Offset::ZERO, |replica| replica.end)
+    }
+
+    pub(super) fn is_cleaning(&self, process: ProcessId, partition: TopicPartition) -> bool {
+        self.replicas.get(&(partition, process)).is_some_and(|replica| replica.is_cleaning)
     }
 
     pub(super) fn decided(&self, partition: TopicPartition) -> Option<&PartitionFacts> {
@@ -235,11 +241,15 @@ impl Before {
             }
             LogFact::LogTruncated { partition, to, .. } => {
                 let replica = self.replica(event, *partition);
-                *replica = Replica { end: *to, high_watermark: replica.high_watermark.min(*to) };
+                *replica = Replica { end: *to, high_watermark: replica.high_watermark.min(*to), is_cleaning: false };
             }
             LogFact::LogRecovered { recovery } => {
-                let read = Replica { end: recovery.end, high_watermark: recovery.high_watermark };
+                let read = Replica { end: recovery.end, high_watermark: recovery.high_watermark, is_cleaning: false };
                 *self.replica(event, recovery.partition) = read;
+            }
+            LogFact::CleaningStarted { partition, .. } => self.replica(event, *partition).is_cleaning = true,
+            LogFact::CleaningFinished { partition, .. } | LogFact::CleaningFailed { partition, .. } => {
+                self.replica(event, *partition).is_cleaning = false;
             }
             LogFact::LogCreated { partition } => *self.replica(event, *partition) = Replica::default(),
             LogFact::TransactionBegan { partition, producer, .. } => {

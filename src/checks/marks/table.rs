@@ -70,6 +70,8 @@ marks! {
             LogFact::LogTruncated { why: TruncationReason::BehindLogStart, .. },
         "truncated-open-transaction" "A replica removes records while a transaction is open in the partition."
             LogFact::LogTruncated { partition, .. } if before.open_transactions(*partition) > 0,
+        "truncated-while-cleaned" "A replica removes records while its cleaner works on that log."
+            LogFact::LogTruncated { partition, .. } if before.is_cleaning(event.process, *partition),
         "truncated-metadata" "A controller or broker removes metadata that was never committed."
             LogFact::LogTruncated { partition: TopicPartition::METADATA, .. },
         "empty-log-again" "A replica that had records begins with an empty log."
@@ -366,7 +368,9 @@ marks! {
             GroupFact::OffsetExpired { .. },
         "group-deleted" "A group without members and offsets is deleted."
             GroupFact::GroupDeleted { .. },
-        "member-fenced" "A member of the new protocol is fenced."
+        "member-of-old-generation" "A member syncs or sends a heartbeat in a generation that is over."
+            GroupFact::MemberFenced { code: ErrorCode::IllegalGeneration, .. },
+        "member-fenced" "A coordinator refuses somebody who is not the member that it claims to be."
             GroupFact::MemberFenced { .. },
     }
     transactions: Transaction {
