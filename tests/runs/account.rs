@@ -226,3 +226,14 @@ fn a_write_that_arrives_after_it_was_given_up_is_told() {
     let outcome = hold(&scenario.with_settings(&[setting]).expect("it is a setting"));
     assert!(!account(&outcome).to_string().contains("arrived late"), "the leader recognises it");
 }
+
+#[test]
+fn the_verdict_of_an_outcome_names_no_setting_that_was_tried_in_vain() {
+    for name in ["06-lost-ack", "r1-truncate-hw", "s1-power-failure"] {
+        let scenario = story(name);
+        let outcome = tribunal::run(&scenario, scenario.seed);
+        let violated = outcome.check("any-ack-durable").expect("a check");
+        let tried = remedy::confirm(Verdict::of(outcome.events(), violated, None), violated, &scenario, scenario.seed);
+        assert_eq!(outcome.verdict_with_command(violated, None), tried, "{name}");
+    }
+}

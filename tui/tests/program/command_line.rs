@@ -226,6 +226,17 @@ fn a_run_without_expectations_is_unjudged_and_ends_with_status_0() {
 }
 
 #[test]
+fn a_run_without_expectations_does_not_lose_a_promised_record_in_silence() {
+    let run = ["run", "r1-truncate-hw", "--quiet", "--set", "producer.p1.linger.ms=1"];
+    let output = tribunal(&run);
+    let text = printed(&output);
+    assert_eq!(status(&output), 0, "{text}");
+    assert!(text.contains("warning: a promise is broken (acks-all-durable"), "{text}");
+    assert!(text.contains("unjudged: 1 acknowledged record is lost"), "{text}");
+    assert_eq!(status(&tribunal(&[&run[..], &["--strict"]].concat())), 1);
+}
+
+#[test]
 fn hosts_and_processes_agree() {
     let output = tribunal(&["verify", "06-lost-ack", "--seeds", "0..2"]);
     assert_eq!(status(&output), 0, "{}", printed(&output));
