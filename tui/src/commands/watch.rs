@@ -51,7 +51,7 @@ pub(crate) struct Watch {
 /// The frame of a run to show.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FrameOptions {
-    /// The first step to show: a step (`412`) or a time (`1.284s`). Default: just before the first record or fault; the start for a frame.
+    /// The first step to show: a step (`412`) or a time (`1.284s`). Default: the first record, or just before the first trouble; the start for a frame.
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
     /// The view to show.
@@ -177,7 +177,10 @@ impl Watch {
             None if model.followed.is_some() || model.fork.is_some() => {}
             // A frame is one of the start unless `--at` says otherwise.
             None if self.snapshot.is_some() => {}
-            None => model.move_to_opening(),
+            None => {
+                model.move_to_opening();
+                model.open_at_first_record();
+            }
         }
         match self.snapshot {
             Some(size) => {

@@ -279,7 +279,7 @@ impl Model {
         }
     }
 
-    /// Begins at the first record in a log instead, if the logs are still empty: who comes by a link decides at a glance.
+    /// Begins at the first record in a log instead, if the logs are still empty: a first frame shows something that happens.
     pub fn open_at_first_record(&mut self) {
         let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
         let events = self.recording.events();

@@ -96,11 +96,10 @@ impl Terminal {
 }
 
 #[test]
-fn a_story_opens_one_key_before_its_first_record_and_its_start_can_be_reached() {
+fn a_story_opens_at_its_first_record_and_its_start_can_be_reached() {
     let mut terminal = Terminal::open(&["watch", "06-lost-ack"]);
     terminal.wait_for("what it is about", |screen| screen.contains("no follower has fetched"));
-    terminal.press("\x1b[C");
-    terminal.wait_for("the first record", |screen| screen.contains("SendInvoked"));
+    terminal.wait_for("the first record", |screen| screen.contains("RecordsAppended"));
     terminal.press("g");
     terminal.wait_for("the start", |screen| screen.contains("RunStarted") && screen.contains("step 0"));
     terminal.press("q");
