@@ -160,7 +160,7 @@ pub use tribunal_checks::{check, marks, trace};
 #[doc(inline)]
 pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raft, replica};
 #[doc(inline)]
-pub use tribunal_model::{choice, config, context, error, event, files, ids, pattern, protocol, record, time};
+pub use tribunal_model::{choice, config, context, error, event, files, ids, pattern, protocol, record, security, time};
 
 #[doc(inline)]
 pub use check::{CLAIMS, CheckResult, Claim, OwnCheck, RunState, Status};

@@ -15,11 +15,13 @@ use tribunal::time::Instant;
 use tribunal::trace::TraceError;
 
 use crate::host::Host;
+use crate::security::refusals::Refusals;
 
 /// What is seen of the applications of a cluster.
 #[derive(Debug, Default)]
 pub struct Seen {
     pub applications: Applications,
+    pub refusals: Refusals,
     /// The trace had no room for the later part of the run.
     pub is_cut_short: bool,
     /// The `client.id`s of the programs with an open connection, since the command has ended.
@@ -67,6 +69,7 @@ impl Gate for Watched {
         self.host.observe(event, source);
         let mut seen = self.seen.borrow_mut();
         seen.applications.observe(event, self.host.last_sender());
+        seen.refusals.observe(event);
         seen.is_cut_short |= !self.host.is_recording();
     }
 

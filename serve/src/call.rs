@@ -7,6 +7,7 @@ use tribunal::protocol::{Request, Response, ResponseOf};
 use tribunal_wire::{Version, Wire};
 
 use crate::cluster::BrokerCluster;
+use crate::security::vault::Vault;
 use crate::sessions::FetchSessions;
 
 /// How a request goes on.
@@ -32,6 +33,7 @@ pub(crate) struct ClientCall<'c> {
     pub cluster: BrokerCluster<'c>,
     /// The most bytes of records in an answer.
     pub fetch_max: u32,
+    pub vault: &'c Vault,
     /// Those of the broker.
     pub sessions: &'c Rc<RefCell<FetchSessions>>,
 }

@@ -9,6 +9,7 @@ use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use tribunal::node::NodeSetup;
 use tribunal::replica::{Partition, Partitions};
+use tribunal::security::{Identity, Operation, ResourceKind};
 use tribunal::sim::world::World;
 use tribunal::time::Duration;
 use tribunal_wire::Uuid;
@@ -32,6 +33,8 @@ pub(crate) struct BrokerCluster<'w> {
     endpoints: &'w Endpoints,
     /// The address at which the client has reached us.
     local: IpAddr,
+    /// `None` in a cluster without security.
+    pub client: Option<&'w Identity>,
 }
 
 /// Kafka's topic ids are random; here they are this and the number of the topic.
@@ -45,11 +48,14 @@ pub(crate) const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
 pub(crate) mod code {
     pub const NONE: i16 = 0;
     pub const REPLICA_NOT_AVAILABLE: i16 = 9;
-    pub const SECURITY_DISABLED: i16 = 54;
-    pub const OPERATION_NOT_ATTEMPTED: i16 = 55;
+    pub const UNSUPPORTED_SASL_MECHANISM: i16 = 33;
+    pub const ILLEGAL_SASL_STATE: i16 = 34;
     pub const LOG_DIR_NOT_FOUND: i16 = 57;
+    pub const SASL_AUTHENTICATION_FAILED: i16 = 58;
     pub const FETCH_SESSION_ID_NOT_FOUND: i16 = 70;
     pub const INVALID_FETCH_SESSION_EPOCH: i16 = 71;
+    pub const DUPLICATE_RESOURCE: i16 = 92;
+    pub const UNACCEPTABLE_CREDENTIAL: i16 = 93;
     pub const INCONSISTENT_CLUSTER_ID: i16 = 104;
     pub const MISMATCHED_ENDPOINT_TYPE: i16 = 114;
     pub const UNSUPPORTED_ENDPOINT_TYPE: i16 = 115;
@@ -61,14 +67,14 @@ impl<'w> BrokerCluster<'w> {
         broker: BrokerId,
         world: &'w World,
         (endpoints, host): (&'w Endpoints, &'w HostSettings),
-        local: IpAddr,
+        (local, client): (IpAddr, Option<&'w Identity>),
     ) -> Option<Self> {
         let node = world.node(ProcessId::Broker(broker))?;
         let machine = node.broker()?;
         let setup = node.setup();
         let (variants, file) = (&setup.variants, (&setup.config, &setup.topic_defaults));
         let (image, config, replicas) = (machine.image(), machine.config(), machine.partitions());
-        Some(Self { me: broker, image, config, setup, variants, file, replicas, host, endpoints, local })
+        Some(Self { me: broker, image, config, setup, variants, file, replicas, host, endpoints, local, client })
     }
 
     /// What the controller would answer, for requests that are only to be validated.
@@ -96,7 +102,17 @@ impl<'w> BrokerCluster<'w> {
     }
 
     pub fn partition(&self, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
-        let topic = self.topic(name, id)?;
+        self.partition_to(Operation::Describe, name, id, index)
+    }
+
+    /// The same for a request that needs this right. The broker judges the topics that exist; of one that does not, a client without
+    /// the right must not learn that.
+    pub fn partition_to(&self, operation: Operation, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
+        let topic = self.topic(name, id);
+        if id == Uuid::default() && (topic.is_err() || index < 0) {
+            self.need(operation, ResourceKind::Topic, name)?;
+        }
+        let topic = topic?;
         let index = u32::try_from(index).map_err(|_| ErrorCode::UnknownTopicOrPartition)?;
         Ok(TopicPartition::new(topic, PartitionIndex(index)))
     }
@@ -140,29 +156,6 @@ pub(crate) fn topic_of(id: Uuid) -> Option<TopicId> {
 /// Kafka's number for an error, and 0 for none.
 pub(crate) fn number_of(error: Option<ErrorCode>) -> i16 {
     error.map_or(code::NONE, ErrorCode::number)
-}
-
-/// The operations that a client may do, as bits by the numbers of Kafka's `AclOperation`: without an authorizer all that there are.
-/// Source: `AclEntry.supportedOperations`.
-pub(crate) mod operations {
-    const fn bits(mut operations: &[u32]) -> i32 {
-        let mut all = 0;
-        while let [first, rest @ ..] = operations {
-            all |= 1 << *first;
-            operations = rest;
-        }
-        all
-    }
-
-    /// In an answer without them.
-    const NOT_ASKED: i32 = i32::MIN;
-    pub const TOPIC: i32 = bits(&[3, 4, 5, 6, 7, 8, 10, 11]);
-    pub const GROUP: i32 = bits(&[3, 6, 8, 10, 11]);
-    pub const CLUSTER: i32 = bits(&[5, 7, 8, 9, 10, 11, 12]);
-
-    pub fn asked(is_asked: bool, operations: i32) -> i32 {
-        if is_asked { operations } else { NOT_ASKED }
-    }
 }
 
 /// Numbers of the model as the wire has them. What does not fit is as large as possible.

@@ -5,18 +5,22 @@
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, Read as _, Write as _};
 use std::net::IpAddr;
+use std::sync::Arc;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use mio::net::TcpStream;
 use tribunal::event::ConnectionNumber;
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::protocol::Response;
+use tribunal::security::Identity;
 use tribunal::time::Instant;
 use tribunal_wire::{RequestHeader, response_header};
 
 use crate::apis::{ServedApi, served};
 use crate::call::Finish;
 use crate::recording::OpenSends;
+use crate::security::sasl::Sasl;
+use crate::security::tls::{self, Tls};
 
 /// The length of a frame in front of it.
 const LENGTH_BYTES: usize = 4;
@@ -29,6 +33,8 @@ pub(crate) struct Address {
     pub correlation_id: i32,
     /// The header has tagged fields.
     pub is_flexible: bool,
+    /// It has none: it is a bare message of SASL.
+    pub is_bare: bool,
 }
 
 /// A request that is being served.
@@ -60,6 +66,13 @@ pub(crate) struct ClientConnection {
     pub parked: Option<Bytes>,
     /// The world knows the present call only by parts, and is told of its end, see `World::begin_call`.
     pub is_in_parts: bool,
+    pub tls: Option<Tls>,
+    /// On a port with SASL.
+    pub sasl: Option<Sasl>,
+    /// Who the client is, in a cluster with security.
+    pub identity: Option<Arc<Identity>>,
+    /// The body of the answer for the case that the broker refuses the login.
+    pub login_failure: Option<Vec<u8>>,
     input: BytesMut,
     output: VecDeque<Bytes>,
     /// Whether the socket may have more to read. It says so only once.
@@ -75,6 +88,8 @@ pub(crate) enum End {
     NotKafka(&'static str),
     /// The API is not served, or not in this version.
     NotServed { key: i16, version: i16, client: String },
+    /// A handshake of TLS or SASL has failed, since the client does this.
+    Insecure(String),
     /// The frame is too long, or no request.
     Refused,
 }
@@ -98,6 +113,10 @@ impl ClientConnection {
             pending: None,
             parked: None,
             is_in_parts: false,
+            tls: None,
+            sasl: None,
+            identity: None,
+            login_failure: None,
             input: BytesMut::new(),
             output: VecDeque::new(),
             is_readable: true,
@@ -129,17 +148,22 @@ impl ClientConnection {
             if !self.is_readable {
                 return Ok(None);
             }
-            match self.socket.read(scratch) {
+            let read = match &mut self.tls {
+                Some(tls) => tls.read(&mut self.socket, scratch),
+                None => self.socket.read(scratch),
+            };
+            match read {
                 Ok(0) => return Err(End::Gone),
                 Ok(count) => self.input.extend_from_slice(scratch.get(..count).unwrap_or_default()),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_readable = false,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(_) => return Err(End::Gone),
+                Err(error) => return Err(tls::explain(&error).map_or(End::Gone, End::Insecure)),
             }
         }
     }
 
     fn take_frame(&mut self, frame_max: usize) -> Result<Option<Bytes>, End> {
+        let frame_max = self.sasl.as_ref().map_or(frame_max, |sasl| sasl.frame_max(frame_max));
         let Some(length) = self.input.first_chunk::<LENGTH_BYTES>().copied() else { return Ok(None) };
         let length = i32::from_be_bytes(length);
         let Some(length) = usize::try_from(length).ok().filter(|length| *length <= frame_max) else {
@@ -149,6 +173,7 @@ impl ClientConnection {
         let body = self.input.get(LENGTH_BYTES..).unwrap_or_default();
         if let Some((key, version)) = RequestHeader::peek(body)
             && served(key, version) == ServedApi::No
+            && !self.sasl.as_ref().is_some_and(Sasl::expects_bare)
         {
             return Err(End::NotServed { key, version, client: client_of(body) });
         }
@@ -161,7 +186,7 @@ impl ClientConnection {
 
     /// Sends an answer, as far as the socket takes it now.
     pub fn answer(&mut self, address: Address, body: Vec<u8>) -> Result<(), End> {
-        let header = response_header(address.correlation_id, address.is_flexible);
+        let header = if address.is_bare { Bytes::new() } else { response_header(address.correlation_id, address.is_flexible) };
         let length = i32::try_from(header.len() + body.len()).map_err(|_| End::Refused)?;
         self.output.push_back([&length.to_be_bytes(), &header[..]].concat().into());
         self.output.push_back(body.into());
@@ -171,7 +196,11 @@ impl ClientConnection {
     pub fn flush(&mut self) -> Result<(), End> {
         while !self.output.is_empty() {
             let parts: Vec<IoSlice<'_>> = self.output.iter().map(|part| IoSlice::new(part)).collect();
-            match self.socket.write_vectored(&parts) {
+            let written = match &mut self.tls {
+                Some(tls) => tls.write(&mut self.socket, &parts),
+                None => self.socket.write_vectored(&parts),
+            };
+            match written {
                 Ok(mut count) => {
                     while let Some(part) = self.output.front_mut() {
                         if count < part.len() {
@@ -187,7 +216,10 @@ impl ClientConnection {
                 Err(_) => return Err(End::Gone),
             }
         }
-        Ok(())
+        match self.tls.as_mut().map(|tls| tls.flush(&mut self.socket)) {
+            Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => Err(End::Gone),
+            _ => Ok(()),
+        }
     }
 
     /// Whether the client has closed its end and nothing is left to read.

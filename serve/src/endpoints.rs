@@ -111,6 +111,16 @@ impl Endpoints {
         all.join(",")
     }
 
+    /// The names and addresses by which clients may reach the brokers, for their certificates.
+    pub(crate) fn names(&self) -> Vec<String> {
+        let own = ["localhost", "127.0.0.1", "::1", &self.host]
+            .into_iter()
+            .filter(|name| !name.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified()));
+        let told = self.told.iter().map(|(host, _)| host.trim_matches(['[', ']']));
+        let names: std::collections::BTreeSet<&str> = own.chain(told).collect();
+        names.into_iter().map(str::to_owned).collect()
+    }
+
     /// The address that a client is told. `local` is the one at which it has reached us: if we listen on all, it is the only one that the
     /// client is known to reach.
     pub(crate) fn advertised(&self, broker: BrokerId, local: IpAddr) -> (String, u16) {

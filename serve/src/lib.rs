@@ -8,6 +8,7 @@
 //! * `call`: what a request of a client asks the simulated brokers for, and how their answers become its answer.
 //! * `apis`: one file for each family of APIs. They translate between Kafka's messages and those of the model.
 //! * `cluster`: what a broker knows that a translation needs: names and ids of topics, the addresses of brokers.
+//! * [`security`]: SASL and TLS, with the passwords and certificates for them. `rights`: those of a call's client.
 //! * [`limits`]: the settings of Kafka's socket server.
 //! * `definitions`: Kafka's own types, defaults and valid values of configuration keys.
 //! * `sessions`: incremental fetch sessions (KIP-227), which the model does not have.
@@ -29,11 +30,13 @@ pub mod limits;
 mod open;
 mod port;
 mod recording;
+mod rights;
+pub mod security;
 mod served;
 mod sessions;
 
 pub use caller::Caller;
 pub use endpoints::{AddressError, Advertised, Endpoints};
 pub use host::Host;
-pub use open::{Listen, Opened, now, open, open_at};
+pub use open::{Listen, OpenError, Opened, now, open, open_at, open_protected};
 pub use served::Served;

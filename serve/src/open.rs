@@ -6,6 +6,7 @@ use tribunal::live::outside::Gate;
 use tribunal::time::Timestamp;
 
 use crate::limits::HostSettings;
+use crate::security::{MECHANISMS_KEY, PortSecurity, Protected, Protection};
 use crate::{AddressError, Advertised, Caller, Endpoints, Host};
 
 /// A cluster that clients can connect to.
@@ -36,11 +37,44 @@ pub fn open(live: &mut Live, host: &str, port: u16, gate: impl FnOnce(Host) -> B
 /// Lets the brokers of a session listen. `gate` may watch what passes through the host.
 ///
 /// Errors: the address is not one of this machine, a port is taken, or the advertised addresses are too few.
-pub fn open_at(
+pub fn open_at(live: &mut Live, listen: Listen<'_>, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
+    let (host, opened) = bind(live, listen)?;
+    live.open(gate(host));
+    Ok(opened)
+}
+
+/// Why protected ports cannot be opened.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum OpenError {
+    #[error(transparent)]
+    Address(#[from] AddressError),
+    #[error("{0}")]
+    Security(String),
+}
+
+/// As [`open_at`], with TLS, SASL or both; without `protection` it is the same.
+///
+/// Errors: those of [`open_at`]; the files for clients cannot be written, or the cluster has no users for them.
+pub fn open_protected(
     live: &mut Live,
-    Listen { host, port, advertised }: Listen<'_>,
+    listen: Listen<'_>,
+    protection: Option<&Protection>,
     gate: impl FnOnce(Host) -> Box<dyn Gate>,
-) -> Result<Opened, AddressError> {
+) -> Result<(Opened, Protected), OpenError> {
+    // The ports first: if they are taken, the files may be those of a cluster that runs.
+    let (mut host, opened) = bind(live, listen)?;
+    let mechanisms = live.cluster_setting(MECHANISMS_KEY);
+    let secure = |protection| {
+        PortSecurity::new(protection, live.world(), (&opened.bootstrap, opened.endpoints.names()), mechanisms.as_deref())
+    };
+    let security = protection.map(secure).transpose().map_err(OpenError::Security)?.unwrap_or_default();
+    let protected = security.protected();
+    host.protect(security);
+    live.open(gate(host));
+    Ok((opened, protected))
+}
+
+fn bind(live: &Live, Listen { host, port, advertised }: Listen<'_>) -> Result<(Host, Opened), AddressError> {
     let brokers = live.servers().filter_map(|(server, _)| if let ProcessId::Broker(id) = server { Some(id) } else { None });
     let brokers: Vec<BrokerId> = brokers.collect();
     let count = brokers.iter().map(|broker| broker.0).max().unwrap_or(0);
@@ -50,8 +84,7 @@ pub fn open_at(
     host.set_up(HostSettings::new(|key| live.cluster_setting(key)));
     let (caller, endpoints) = (host.caller(), host.endpoints().clone());
     let bootstrap = endpoints.bootstrap(brokers.into_iter());
-    live.open(gate(host));
-    Ok(Opened { caller, endpoints, bootstrap })
+    Ok((host, Opened { caller, endpoints, bootstrap }))
 }
 
 /// The clock of the wall. Brokers refuse records whose time is far ahead of theirs, so theirs follow it.

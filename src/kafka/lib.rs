@@ -18,6 +18,7 @@ pub mod broker;
 pub mod client;
 pub mod controller;
 pub mod coordinator;
+
 mod handler;
 pub mod log;
 pub mod node;

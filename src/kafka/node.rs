@@ -12,6 +12,7 @@
 use std::sync::Arc;
 
 use crate::broker::{Broker, BrokerSetup};
+use crate::controller::records::MetadataRecord;
 use crate::controller::{Controller, ControllerSetup};
 use crate::replica::Rules;
 use tribunal_model::config::{BrokerConfig, TopicConfig, Variants};
@@ -83,6 +84,17 @@ impl Node {
             ProcessId::World | ProcessId::Client(_) => panic!("only brokers and controllers are servers"),
         };
         Self { setup, machine }
+    }
+
+    /// The same with records that the metadata log of a new cluster begins with, such as its first users and ACLs.
+    #[must_use]
+    pub fn formatted_with(mut self, records: &Arc<Vec<MetadataRecord>>) -> Self {
+        match &mut self.machine {
+            ServerRoles::Controller(controller) => controller.first_records = Arc::clone(records),
+            ServerRoles::Both(both) => both.controller.first_records = Arc::clone(records),
+            ServerRoles::Broker(_) => {}
+        }
+        self
     }
 
     /// Its broker, if it is one: for tests that hold the trace's picture against the truth.

@@ -143,6 +143,17 @@ impl ClusterText {
         Ok((cluster, left_out))
     }
 
+    /// The same cluster with one more user, who may do everything.
+    #[must_use]
+    pub fn with_super_user(mut self, name: &str) -> Self {
+        let mut root: Table = self.tables.parse().unwrap_or_default();
+        if let toml::Value::Array(users) = root.entry("users").or_insert_with(|| toml::Value::Array(Vec::new())) {
+            users.push(Table::from_iter([("name".to_owned(), name.into()), ("super".to_owned(), true.into())]).into());
+        }
+        self.tables = root.to_string();
+        self
+    }
+
     /// Lets the faults that wait for an event strike so much later than they say.
     #[must_use]
     pub fn with_later_faults(mut self, by: Duration) -> Self {

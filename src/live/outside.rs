@@ -52,6 +52,12 @@ const STEPS_MAX: Step = Step(u32::MAX - (1 << 20));
 const TURNS_AT_ONCE: u32 = 32;
 
 impl Live {
+    /// The world as it is now.
+    #[must_use]
+    pub fn world(&self) -> &World {
+        &self.world
+    }
+
     /// From now on the session runs by the clock of this gate.
     pub fn open(&mut self, mut gate: Box<dyn Gate>) {
         for (event, source) in self.early.take().into_iter().flatten() {

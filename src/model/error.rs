@@ -86,7 +86,7 @@ error_codes! {
     27 RebalanceInProgress = "REBALANCE_IN_PROGRESS" fatal,
     /// The commit is larger than a batch may be.
     28 InvalidCommitOffsetSize = "INVALID_COMMIT_OFFSET_SIZE" fatal,
-    /// The client may not use this topic. Nobody is refused anything here, except on request.
+    /// The client may not use this topic.
     29 TopicAuthorizationFailed = "TOPIC_AUTHORIZATION_FAILED" fatal,
     /// The client may not use this group.
     30 GroupAuthorizationFailed = "GROUP_AUTHORIZATION_FAILED" fatal,
@@ -128,6 +128,10 @@ error_codes! {
     52 TransactionCoordinatorFenced = "TRANSACTION_COORDINATOR_FENCED" fatal,
     /// The client may not use this transactional id.
     53 TransactionalIdAuthorizationFailed = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" fatal,
+    /// The request is about ACLs, and the cluster has no authorizer.
+    54 SecurityDisabled = "SECURITY_DISABLED" fatal,
+    /// Nothing was done, since another part of the request was refused.
+    55 OperationNotAttempted = "OPERATION_NOT_ATTEMPTED" fatal,
     /// The disk failed.
     56 KafkaStorageError = "KAFKA_STORAGE_ERROR" retriable,
     /// A move of one of the partitions is under way already.
@@ -172,6 +176,8 @@ error_codes! {
     89 ThrottlingQuotaExceeded = "THROTTLING_QUOTA_EXCEEDED" retriable,
     /// Another instance with this transactional id took over.
     90 ProducerFenced = "PRODUCER_FENCED" fatal,
+    /// The user has no such password.
+    91 ResourceNotFound = "RESOURCE_NOT_FOUND" fatal,
     /// The voters named are not those of the quorum.
     94 InconsistentVoterSet = "INCONSISTENT_VOTER_SET" fatal,
     /// The partition changed since the request was made (KIP-497).

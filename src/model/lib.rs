@@ -13,5 +13,6 @@ pub mod ids;
 pub mod pattern;
 pub mod protocol;
 pub mod record;
+pub mod security;
 pub mod sorted;
 pub mod time;

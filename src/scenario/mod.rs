@@ -43,11 +43,13 @@ pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
     Promise, RuleBlock, Scenario, ScenarioKind, ServerSpec, ServiceSpec, Vary,
 };
+pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
 pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::ANSWERED_APIS;
 pub use reader::expect::CHECKS;
 pub use reader::read::utf16;
 pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};
+pub use reader::security::is_user_name;
 pub use reader::swarm::LeftOut;
 
 /// The old name of [`ClientAction`].

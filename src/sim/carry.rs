@@ -49,7 +49,7 @@ impl Body {
         }
     }
 
-    fn is_request(&self) -> bool {
+    pub(super) fn is_request(&self) -> bool {
         matches!(self, Self::Request(..))
     }
 
@@ -72,6 +72,7 @@ impl World {
                 Effect::Send(outgoing) => self.send(from, outgoing),
                 Effect::Close { server, purpose } => self.close(from, server, purpose),
                 Effect::Disconnect { reply_to } => self.disconnect(reply_to.connection, Step::NONE),
+                Effect::RefuseLogin { reply_to, cause } => self.refuse_connection(reply_to.connection, cause),
                 Effect::HandOver(reply) => self.outside.hand_over(self.slots[from].id, *reply),
                 // `World::end` ends the process.
                 Effect::Halt { .. } | Effect::Exit => {}
@@ -158,7 +159,7 @@ impl World {
             let subject = Subject::link(self.id(server), self.id(client), 0);
             // Only a pin suppresses a reset: `pin = "reset b1->p1 = silence"`.
             if self.choices.choose(ChoiceKind::Reset, subject, Odds::Chance { ppm: 1_000_000 }) == 1 {
-                self.reset(number, Step::NONE);
+                self.reset(number, Step::NONE, CloseReason::Reset);
             } else if let Some(connection) = self.network.get_mut(number) {
                 connection.is_reset_suppressed = true;
             }
@@ -168,7 +169,11 @@ impl World {
     /// A server closes a connection. The client learns of it when the reset arrives; requests that arrive until then are dropped.
     /// `cause`: an event that explains it, if the trace has one.
     pub(super) fn disconnect(&mut self, number: ConnectionNumber, cause: Step) {
-        self.reset(number, cause);
+        self.close_by_server(number, cause, CloseReason::Reset);
+    }
+
+    pub(super) fn close_by_server(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason) {
+        self.reset(number, cause, why);
         if let Some(connection) = self.network.get_mut(number) {
             connection.is_closed_by_server = true;
             let server = connection.server;
@@ -179,13 +184,13 @@ impl World {
     }
 
     /// Sends a reset to the client of a connection.
-    fn reset(&mut self, number: ConnectionNumber, cause: Step) {
+    fn reset(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason) {
         let Some(connection) = self.network.get(number) else { return };
         if !connection.is_open || connection.is_reset_suppressed {
             return;
         }
         let (from, to, purpose) = (connection.server, connection.client, connection.purpose);
-        let (body, sequence) = (Body::Reset(CloseReason::Reset), self.network.next_launch());
+        let (body, sequence) = (Body::Reset(why), self.network.next_launch());
         self.launch(Flight { sent: Step::NONE, origin: cause, from, to, connection: number, purpose, body, sequence });
     }
 
@@ -346,7 +351,7 @@ impl World {
         } else {
             self.drop_message(&flight, DropReason::DeadPeer, None);
             // The operating system answers for a socket that does not exist with a reset, even if no process runs.
-            self.reset(number, Step::NONE);
+            self.reset(number, Step::NONE, CloseReason::Reset);
         }
         None
     }
@@ -370,7 +375,7 @@ impl World {
             let fact = NetworkFact::ConnectionClosed { server: from, purpose, connection, why };
             let closed = self.emit(receiver, Trail { cause: origin, ..Trail::NONE }, fact);
             let message = match why {
-                CloseReason::SetupTimedOut => Message::Unconnected { from, purpose },
+                CloseReason::SetupTimedOut | CloseReason::Refused => Message::Unconnected { from, purpose },
                 CloseReason::ByClient | CloseReason::Reset => Message::Disconnected { from, purpose },
             };
             let input = Input::Message(message);

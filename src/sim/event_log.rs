@@ -39,7 +39,7 @@ impl EventLog {
     #[inline]
     pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
         let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
-        Outbox { events, effects, next_step: self.next_step, effect_count: 0, last_effect, is_dead: false, connecting }
+        Outbox { events, effects, next_step: self.next_step, effect_count: 0, last_effect, is_dead: false, connecting, peer: None }
     }
 
     /// Adds the events of a turn; `next_step` is the one after its last event.

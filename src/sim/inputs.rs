@@ -4,6 +4,8 @@
 //! function of [`World`] that changes it and is called from outside keeps its call here, if the world keeps them.
 
 use super::queue::EventQueue;
+use std::sync::Arc;
+
 use super::world::World;
 use crate::error::StorageError;
 use crate::event::canonical::{Field, unknown};
@@ -11,6 +13,7 @@ use crate::event::{ConnectionNumber, Fact, FaultIndex};
 use crate::ids::{CorrelationId, ProcessId};
 use crate::protocol::Request;
 use crate::scenario::Scenario;
+use crate::security::{Identity, Login};
 use crate::time::Instant;
 
 /// A call of a function of [`World`].
@@ -36,6 +39,8 @@ pub enum WorldInput {
     EndFault { fault: FaultIndex, at: Instant },
     /// `begin_call`, or without an API `end_call`.
     Call { connection: ConnectionNumber, api: Option<u8> },
+    /// `log_in`
+    LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login> },
 }
 
 /// What a world was given since its host last took that; `None`: it is not kept.
@@ -115,4 +120,5 @@ inputs! {
     7 EndFault { fault, at }
     8 New { text, seed }
     9 Call { connection, api }
+    10 LogIn { connection, identity, login }
 }

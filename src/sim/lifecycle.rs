@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use super::disk::{PowerLuck, SimDisk};
 use super::faults::is_random;
+use super::network::Flight;
 use super::process::{PendingInput, ProcessIndex, worse};
 use super::queue::Timer;
 use super::world::{ProcessChange, Turn, World};
@@ -212,6 +213,9 @@ impl World {
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let (input, trail) = match input {
             PendingInput::Started(started) => (Input::Started, Trail { cause: started, ..Trail::NONE }),
+            PendingInput::Message(flight) if self.handshakes.is_some() && flight.body.is_request() => {
+                return self.begin_guarded_turn(index, flight);
+            }
             PendingInput::Message(flight) => self.receive(flight)?,
             PendingInput::Command(command) => (Input::Command(command), Trail::NONE),
             PendingInput::ShutDown(request) => (Input::Command(Command::ShutDown), Trail { cause: request, ..Trail::NONE }),
@@ -227,6 +231,16 @@ impl World {
             }
         };
         Some(self.turn(index, input, trail))
+    }
+
+    /// The turn of a request in a cluster with security, unless its connection is refused.
+    #[inline(never)]
+    fn begin_guarded_turn(&mut self, index: ProcessIndex, flight: Arc<Flight>) -> Option<Turn> {
+        let (connection, peer) = (flight.connection, self.shake_hands(&flight).ok()?);
+        // A fault may answer in the place of the server. Then the login comes with the next request.
+        let (input, trail) = self.receive(flight)?;
+        peer.iter().for_each(|peer| self.note_login(connection, peer));
+        Some(self.turn(index, input, trail).with_peer(peer))
     }
 
     /// A turn that handles only heartbeats, while a stalled disk keeps the broker busy with another one.

@@ -26,6 +26,7 @@ mod event_log;
 mod faults;
 mod follow;
 mod growth;
+mod handshakes;
 pub mod host;
 pub mod inputs;
 mod lifecycle;

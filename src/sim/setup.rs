@@ -6,8 +6,9 @@ use super::clock::Clock;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
 use crate::choice::{Odds, Pin};
-use crate::config::{ProducerConfig, TopicConfig, TransactionRules};
+use crate::config::{BrokerConfig, ProducerConfig, TopicConfig, TransactionRules};
 use crate::context::Command;
+use crate::controller::records::MetadataRecord;
 use crate::event::{RunFacts, VoterSetFacts};
 use crate::ids::{DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::node::NodeSetup;
@@ -40,6 +41,8 @@ pub(super) struct Setup {
     pub chaos: Option<Chaos>,
     pub spares_single_copies: bool,
     functions: Functions,
+    /// What the metadata log begins with.
+    first_records: Arc<Vec<MetadataRecord>>,
     /// The admin client has the defaults of the profile.
     admin_setup_timeouts: (Duration, Duration),
 }
@@ -107,6 +110,7 @@ impl Setup {
             chaos: scenario.chaos.clone().filter(|chaos| !chaos.kinds.is_empty()),
             spares_single_copies: scenario.spares_single_copies,
             functions: scenario.functions,
+            first_records: Arc::new(super::handshakes::first_records(&scenario.security)),
             admin_setup_timeouts: {
                 let config = ProducerConfig::of(scenario.profile);
                 (config.connection_setup_timeout, config.connection_setup_timeout_max)
@@ -194,7 +198,15 @@ impl Setup {
     }
 
     pub(super) fn build(&self, index: ProcessIndex) -> Process {
-        self.process(index).setup.build(self.functions)
+        match self.process(index).setup.build(self.functions) {
+            Process::Node(node) => Process::Node(node.formatted_with(&self.first_records)),
+            client => client,
+        }
+    }
+
+    /// `None` for a client.
+    pub(super) fn server_config(&self, index: ProcessIndex) -> Option<&BrokerConfig> {
+        if let ProcessSetup::Node(setup) = &self.process(index).setup { Some(&setup.config) } else { None }
     }
 
     pub(super) fn slots(&self) -> Slots {

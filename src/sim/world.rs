@@ -18,6 +18,7 @@ use super::chaos::RandomFaults;
 use super::disk::SimDisk;
 use super::event_log::EventLog;
 use super::faults::Faults;
+use super::handshakes::Handshakes;
 use super::network::Network;
 use super::outside::Outside;
 use super::process::{PendingInput, Process, ProcessIndex, Slots};
@@ -31,6 +32,7 @@ use crate::event::{Event, Fact, FaultIndex, WorldFact};
 use crate::ids::{ProcessId, Step};
 use crate::protocol::Response;
 use crate::scenario::{FaultSpec, Scenario, When};
+use crate::security::Peer;
 use crate::time::{Duration, Instant, Trail};
 
 /// What every turn takes, besides its disk calls.
@@ -61,6 +63,8 @@ pub struct World {
     pub(super) scripts: Vec<Script>,
     pub(super) events: EventLog,
     pub(super) outside: Outside,
+    /// Boxed, as most runs have no security.
+    pub(super) handshakes: Option<Box<Handshakes>>,
     process_changes: Vec<ProcessChange>,
     pub(super) turns: u64,
     pub(super) is_over: bool,
@@ -93,6 +97,12 @@ impl Turn {
     pub(super) fn new(index: ProcessIndex, moment: Moment, input: Input, out: Outbox) -> Self {
         let is_for_heartbeat = matches!(input, Input::Heartbeat(_));
         Self { index, moment, input: Some(input), out, deadline: None, heartbeat: None, is_for_heartbeat, failed_assertion: None }
+    }
+
+    /// The same turn with the client of its request.
+    pub(super) fn with_peer(mut self, peer: Option<Arc<Peer>>) -> Self {
+        self.out.peer = peer;
+        self
     }
 
     /// The index of the process whose turn it is.
@@ -146,6 +156,7 @@ impl World {
             scripts: setup.scripts(),
             events: EventLog::new(),
             outside: Outside::default(),
+            handshakes: Handshakes::of(scenario),
             process_changes: Vec::new(),
             turns: 0,
             is_over: false,
@@ -161,6 +172,7 @@ impl World {
         for index in world.setup.indexes() {
             world.set_script_timer(index);
         }
+        world.schedule_expiries();
         for fault in &scenario.faults {
             world.add_fault(fault.clone());
         }

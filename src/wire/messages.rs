@@ -522,6 +522,18 @@ pub mod list_groups {
     }
 }
 
+pub mod sasl_handshake {
+    structs! {
+        SaslHandshakeRequest 32767 {
+            mechanism: String [0..] = String::new();
+        }
+        SaslHandshakeResponse 32767 {
+            error_code: i16 [0..] = 0;
+            mechanisms: Vec<String> [0..] = Vec::new();
+        }
+    }
+}
+
 pub mod api_versions {
     structs! {
         ApiVersionsRequest 3 {
@@ -1083,6 +1095,22 @@ pub mod describe_log_dirs {
     }
 }
 
+pub mod sasl_authenticate {
+    use bytes::Bytes;
+
+    structs! {
+        SaslAuthenticateRequest 2 {
+            auth_bytes: Bytes [0..] = Bytes::new();
+        }
+        SaslAuthenticateResponse 2 {
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
+            auth_bytes: Bytes [0..] = Bytes::new();
+            session_lifetime_ms: i64 [1..] = 0;
+        }
+    }
+}
+
 pub mod create_partitions {
     structs! {
         CreatePartitionsRequest 2 {
@@ -1271,6 +1299,96 @@ pub mod offset_delete {
         OffsetDeleteResponsePartition 32767 {
             partition_index: i32 [0..] = 0;
             error_code: i16 [0..] = 0;
+        }
+    }
+}
+
+pub mod describe_client_quotas {
+    structs! {
+        DescribeClientQuotasRequest 1 {
+            components: Vec<ComponentData> [0..] = Vec::new();
+            strict: bool [0..] = false;
+        }
+        ComponentData 1 {
+            entity_type: String [0..] = String::new();
+            match_type: i8 [0..] = 0;
+            match_: Option<String> [0..] = Some(String::new());
+        }
+        DescribeClientQuotasResponse 1 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
+            entries: Option<Vec<EntryData>> [0..] = Some(Vec::new());
+        }
+        EntryData 1 {
+            entity: Vec<EntityData> [0..] = Vec::new();
+            values: Vec<ValueData> [0..] = Vec::new();
+        }
+        EntityData 1 {
+            entity_type: String [0..] = String::new();
+            entity_name: Option<String> [0..] = Some(String::new());
+        }
+        ValueData 1 {
+            key: String [0..] = String::new();
+            value: f64 [0..] = 0.0;
+        }
+    }
+}
+
+pub mod describe_user_scram_credentials {
+    structs! {
+        DescribeUserScramCredentialsRequest 0 {
+            users: Option<Vec<UserName>> [0..] = Some(Vec::new());
+        }
+        UserName 0 {
+            name: String [0..] = String::new();
+        }
+        DescribeUserScramCredentialsResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
+            results: Vec<DescribeUserScramCredentialsResult> [0..] = Vec::new();
+        }
+        DescribeUserScramCredentialsResult 0 {
+            user: String [0..] = String::new();
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
+            credential_infos: Vec<CredentialInfo> [0..] = Vec::new();
+        }
+        CredentialInfo 0 {
+            mechanism: i8 [0..] = 0;
+            iterations: i32 [0..] = 0;
+        }
+    }
+}
+
+pub mod alter_user_scram_credentials {
+    use bytes::Bytes;
+
+    structs! {
+        AlterUserScramCredentialsRequest 0 {
+            deletions: Vec<ScramCredentialDeletion> [0..] = Vec::new();
+            upsertions: Vec<ScramCredentialUpsertion> [0..] = Vec::new();
+        }
+        ScramCredentialDeletion 0 {
+            name: String [0..] = String::new();
+            mechanism: i8 [0..] = 0;
+        }
+        ScramCredentialUpsertion 0 {
+            name: String [0..] = String::new();
+            mechanism: i8 [0..] = 0;
+            iterations: i32 [0..] = 0;
+            salt: Bytes [0..] = Bytes::new();
+            salted_password: Bytes [0..] = Bytes::new();
+        }
+        AlterUserScramCredentialsResponse 0 {
+            throttle_time_ms: i32 [0..] = 0;
+            results: Vec<AlterUserScramCredentialsResult> [0..] = Vec::new();
+        }
+        AlterUserScramCredentialsResult 0 {
+            user: String [0..] = String::new();
+            error_code: i16 [0..] = 0;
+            error_message: Option<String> [0..] = Some(String::new());
         }
     }
 }
@@ -1790,6 +1908,7 @@ macro_rules! for_apis {
             14 sync_group SyncGroupRequest SyncGroupResponse [0, 5] 4;
             15 describe_groups DescribeGroupsRequest DescribeGroupsResponse [0, 6] 5;
             16 list_groups ListGroupsRequest ListGroupsResponse [0, 5] 3;
+            17 sasl_handshake SaslHandshakeRequest SaslHandshakeResponse [0, 1] 32767;
             18 api_versions ApiVersionsRequest ApiVersionsResponse [0, 4] 3;
             19 create_topics CreateTopicsRequest CreateTopicsResponse [2, 7] 5;
             20 delete_topics DeleteTopicsRequest DeleteTopicsResponse [1, 6] 4;
@@ -1808,6 +1927,7 @@ macro_rules! for_apis {
             33 alter_configs AlterConfigsRequest AlterConfigsResponse [0, 2] 2;
             34 alter_replica_log_dirs AlterReplicaLogDirsRequest AlterReplicaLogDirsResponse [1, 2] 2;
             35 describe_log_dirs DescribeLogDirsRequest DescribeLogDirsResponse [1, 5] 2;
+            36 sasl_authenticate SaslAuthenticateRequest SaslAuthenticateResponse [0, 2] 2;
             37 create_partitions CreatePartitionsRequest CreatePartitionsResponse [0, 3] 2;
             42 delete_groups DeleteGroupsRequest DeleteGroupsResponse [0, 2] 2;
             43 elect_leaders ElectLeadersRequest ElectLeadersResponse [0, 2] 2;
@@ -1815,6 +1935,9 @@ macro_rules! for_apis {
             45 alter_partition_reassignments AlterPartitionReassignmentsRequest AlterPartitionReassignmentsResponse [0, 1] 0;
             46 list_partition_reassignments ListPartitionReassignmentsRequest ListPartitionReassignmentsResponse [0, 0] 0;
             47 offset_delete OffsetDeleteRequest OffsetDeleteResponse [0, 0] 32767;
+            48 describe_client_quotas DescribeClientQuotasRequest DescribeClientQuotasResponse [0, 1] 1;
+            50 describe_user_scram_credentials DescribeUserScramCredentialsRequest DescribeUserScramCredentialsResponse [0, 0] 0;
+            51 alter_user_scram_credentials AlterUserScramCredentialsRequest AlterUserScramCredentialsResponse [0, 0] 0;
             55 describe_quorum DescribeQuorumRequest DescribeQuorumResponse [0, 2] 0;
             57 update_features UpdateFeaturesRequest UpdateFeaturesResponse [0, 2] 0;
             60 describe_cluster DescribeClusterRequest DescribeClusterResponse [0, 2] 0;

@@ -15,7 +15,7 @@ const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
     (
         "Kafka takes any number, and a time below zero means nothing",
         Owner::Broker,
-        &["socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"],
+        &["socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms", "connections.max.reauth.ms"],
     ),
     ("the same", Owner::Producer, &["socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"]),
     ("the same", Owner::Consumer, &["socket.connection.setup.timeout.ms", "socket.connection.setup.timeout.max.ms"]),

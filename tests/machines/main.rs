@@ -3,6 +3,7 @@
 //! One program, because cargo links each on its own and runs them one after another.
 
 mod assignors;
+mod authorizer;
 mod broker_keeping;
 mod checks;
 mod cleaning_vectors;

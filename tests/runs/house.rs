@@ -29,6 +29,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("pattern", 3),
     ("config", 4),
     ("record", 5),
+    ("security", 5),
     ("protocol", 6),
     ("event", 10),
     ("context", 20),

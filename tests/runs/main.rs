@@ -31,5 +31,6 @@ mod scenario_groups;
 mod scenario_mistakes;
 mod scenario_settings;
 mod scenarios;
+mod security;
 mod shrink;
 mod transactions_as_kafka;

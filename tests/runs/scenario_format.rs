@@ -153,6 +153,7 @@ const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
         "processing.writes",
         Err("`processing.writes` is a table, so set its keys one by one (`processing.writes.topic`, `processing.writes.above`)"),
     ),
+    ("user", Err("`1` is no user")),
     ("processing.writes.topic", Ok("orders-0")),
     ("processing.writes.above", Ok("-7")),
     (

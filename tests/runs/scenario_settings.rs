@@ -91,7 +91,7 @@ fn a_topics_size_and_a_producers_load_are_set_too() {
     assert_eq!(message("producer.p1.load", "3"), "`load` has another name in settings (write `producer.NAME.load.KEY`)");
     assert_eq!(
         message("producer.p1.topic", "bills"),
-        "`topic` cannot be changed by a setting (settings of a producer are `start`, `load.KEY` and Kafka's keys)"
+        "`topic` cannot be changed by a setting (settings of a producer are `start`, `user`, `load.KEY` and Kafka's keys)"
     );
     assert_eq!(
         message("topic.orders.replication-factor", "4"),

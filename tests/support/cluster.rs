@@ -375,6 +375,7 @@ impl<M: Member> Cluster<M> {
             Effect::Disconnect { reply_to: ReplyTo { client, purpose, connection, .. } } => {
                 self.post(from, client, connection, Message::Disconnected { from, purpose });
             }
+            Effect::RefuseLogin { .. } => unreachable!("nobody logs in here"),
             Effect::HandOver(reply) => unreachable!("no service is tested here, and one got {reply:?}"),
             Effect::Halt { why } => {
                 self.halts.as_mut().unwrap_or_else(|| panic!("{from} halted: {why}")).push((from, why));

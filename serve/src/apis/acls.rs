@@ -1,30 +1,198 @@
-//! DescribeAcls, CreateAcls and DeleteAcls: refused as by a broker without an authorizer.
+//! DescribeAcls, CreateAcls and DeleteAcls. Source: Kafka's `AclApis`, `AclControlManager`.
 
-use tribunal_wire::messages::create_acls::{AclCreationResult, CreateAclsRequest, CreateAclsResponse};
-use tribunal_wire::messages::delete_acls::{DeleteAclsFilterResult, DeleteAclsRequest, DeleteAclsResponse};
-use tribunal_wire::messages::describe_acls::{DescribeAclsRequest, DescribeAclsResponse};
+use tribunal::error::ErrorCode;
+use tribunal::protocol::{
+    CreateAclsRequest as CreateQuery, CreateAclsResponse as CreateReply, DeleteAclsRequest as DeleteQuery,
+    DeleteAclsResponse as DeleteReply, DescribeAclsRequest as DescribeQuery, DescribeAclsResponse as DescribeReply,
+};
+use tribunal::security::{Acl, AclFilter, CLUSTER_NAME, NameMatch, Operation, ResourceKind};
+use tribunal_wire::messages::create_acls::{AclCreation, AclCreationResult, CreateAclsRequest, CreateAclsResponse};
+use tribunal_wire::messages::delete_acls::{
+    DeleteAclsFilter, DeleteAclsFilterResult, DeleteAclsMatchingAcl, DeleteAclsRequest, DeleteAclsResponse,
+};
+use tribunal_wire::messages::describe_acls::{AclDescription, DescribeAclsRequest, DescribeAclsResource, DescribeAclsResponse};
 
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::code::SECURITY_DISABLED;
+use crate::cluster::number_of;
 
-/// Source: Kafka's `AclApis`.
-fn why() -> Option<String> {
-    Some("No Authorizer is configured on the broker".to_owned())
+/// In a filter, for the kind of resource, the kind of name, the operation and the permission.
+const ANY: i8 = 1;
+const MATCH: i8 = 2;
+const LITERAL: i8 = 3;
+const PREFIXED: i8 = 4;
+const DENY: i8 = 2;
+const ALLOW: i8 = 3;
+
+fn reason(error: Option<ErrorCode>) -> Option<String> {
+    match error? {
+        ErrorCode::SecurityDisabled => Some("No Authorizer is configured on the broker".to_owned()),
+        ErrorCode::ClusterAuthorizationFailed => Some("Cluster authorization failed.".to_owned()),
+        _ => None,
+    }
 }
 
-pub(super) fn describe(_: DescribeAclsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let body = DescribeAclsResponse { error_code: SECURITY_DISABLED, error_message: why(), ..Default::default() };
-    CallPlan::answer(&body, call.at)
+/// `None` if it has a number that Kafka does not know.
+fn filter_of(filter: DeleteAclsFilter) -> Option<AclFilter> {
+    fn or_any<T>(number: i8, known: impl FnOnce(u8) -> Option<T>) -> Option<Option<T>> {
+        if number == ANY { Some(None) } else { known(number.cast_unsigned()).map(Some) }
+    }
+    Some(AclFilter {
+        kind: or_any(filter.resource_type_filter, ResourceKind::from_number)?,
+        name: filter.resource_name_filter,
+        name_match: match filter.pattern_type_filter {
+            ANY => NameMatch::Any,
+            MATCH => NameMatch::Covering,
+            LITERAL => NameMatch::Literal,
+            PREFIXED => NameMatch::Prefixed,
+            _ => return None,
+        },
+        principal: filter.principal_filter,
+        host: filter.host_filter,
+        operation: or_any(filter.operation, Operation::from_number)?,
+        allows: or_any(filter.permission_type, |number| allows(number.cast_signed()))?,
+    })
+}
+
+fn allows(permission: i8) -> Option<bool> {
+    [ALLOW, DENY].contains(&permission).then_some(permission == ALLOW)
+}
+
+fn on_wire(acl: Acl) -> DeleteAclsMatchingAcl {
+    DeleteAclsMatchingAcl {
+        error_message: None,
+        resource_type: acl.kind.number().cast_signed(),
+        resource_name: acl.name,
+        pattern_type: if acl.is_prefixed { PREFIXED } else { LITERAL },
+        principal: acl.principal,
+        host: acl.host,
+        operation: acl.operation.number().cast_signed(),
+        permission_type: if acl.allows { ALLOW } else { DENY },
+        ..Default::default()
+    }
+}
+
+pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> CallPlan {
+    let at = call.at;
+    let filter = filter_of(DeleteAclsFilter {
+        resource_type_filter: request.resource_type_filter,
+        resource_name_filter: request.resource_name_filter,
+        pattern_type_filter: request.pattern_type_filter,
+        principal_filter: request.principal_filter,
+        host_filter: request.host_filter,
+        operation: request.operation,
+        permission_type: request.permission_type,
+        ..Default::default()
+    });
+    // What Kafka does not know selects nothing.
+    let is_known = filter.is_some();
+    CallPlan::ask(DescribeQuery { filter: Box::new(filter.unwrap_or_default()) }, move |reply: DescribeReply, _| {
+        let error = reply.result.as_ref().err().copied();
+        let mut resources: Vec<DescribeAclsResource> = Vec::new();
+        // They come in the order of their resources.
+        for acl in reply.result.into_iter().flatten().filter(|_| is_known).map(on_wire) {
+            let DeleteAclsMatchingAcl {
+                resource_type,
+                resource_name,
+                pattern_type,
+                principal,
+                host,
+                operation,
+                permission_type,
+                ..
+            } = acl;
+            let entry = AclDescription { principal, host, operation, permission_type, ..Default::default() };
+            let is_same = |last: &&mut DescribeAclsResource| {
+                (last.resource_type, &last.resource_name, last.pattern_type) == (resource_type, &resource_name, pattern_type)
+            };
+            match resources.last_mut().filter(is_same) {
+                Some(last) => last.acls.push(entry),
+                None => resources.push(DescribeAclsResource {
+                    resource_type,
+                    resource_name,
+                    pattern_type,
+                    acls: vec![entry],
+                    ..Default::default()
+                }),
+            }
+        }
+        let body =
+            DescribeAclsResponse { error_code: number_of(error), error_message: reason(error), resources, ..Default::default() };
+        CallPlan::answer(&body, at)
+    })
+}
+
+/// Errors: why it can be no ACL.
+fn acl_of(creation: AclCreation) -> Result<Acl, String> {
+    let invalid = |what: &str, number: i8| format!("Invalid {what} {number}");
+    let AclCreation {
+        resource_type,
+        resource_name,
+        resource_pattern_type: pattern,
+        principal,
+        host,
+        operation,
+        permission_type,
+        ..
+    } = creation;
+    let kind = ResourceKind::from_number(resource_type.cast_unsigned()).ok_or_else(|| invalid("resourceType", resource_type))?;
+    if kind == ResourceKind::Cluster && resource_name != CLUSTER_NAME {
+        return Err(format!("The only valid name for the CLUSTER resource is {CLUSTER_NAME}"));
+    }
+    if resource_name.is_empty() {
+        return Err("Invalid empty resource name".to_owned());
+    }
+    if !principal.contains(':') {
+        return Err(format!(
+            "Could not parse principal from `{principal}` (no colon is present separating the principal type from the principal name)"
+        ));
+    }
+    Ok(Acl {
+        kind,
+        name: resource_name,
+        is_prefixed: [LITERAL, PREFIXED]
+            .contains(&pattern)
+            .then_some(pattern == PREFIXED)
+            .ok_or_else(|| invalid("patternType", pattern))?,
+        principal,
+        host,
+        operation: Operation::from_number(operation.cast_unsigned()).ok_or_else(|| invalid("operation", operation))?,
+        allows: allows(permission_type).ok_or_else(|| invalid("permissionType", permission_type))?,
+    })
 }
 
 pub(super) fn create(request: CreateAclsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let refused = || AclCreationResult { error_code: SECURITY_DISABLED, error_message: why(), ..Default::default() };
-    let results = request.creations.iter().map(|_| refused()).collect();
-    CallPlan::answer(&CreateAclsResponse { results, ..Default::default() }, call.at)
+    let at = call.at;
+    let acls: Vec<Result<Acl, String>> = request.creations.into_iter().map(acl_of).collect();
+    CallPlan::ask(CreateQuery { acls: acls.iter().flatten().cloned().collect() }, move |reply: CreateReply, _| {
+        let mut items = reply.0.items.into_iter();
+        let results = acls.into_iter().map(|acl| {
+            let (error, error_message) = match (reply.0.error, acl) {
+                (None, Err(why)) => (Some(ErrorCode::InvalidRequest), Some(why)),
+                (None, Ok(_)) => (items.next().and_then(|(_, error)| error), None),
+                (error, _) => (error, reason(error)),
+            };
+            AclCreationResult { error_code: number_of(error), error_message, ..Default::default() }
+        });
+        CallPlan::answer(&CreateAclsResponse { results: results.collect(), ..Default::default() }, at)
+    })
 }
 
 pub(super) fn delete(request: DeleteAclsRequest, call: &ClientCall<'_>) -> CallPlan {
-    let refused = || DeleteAclsFilterResult { error_code: SECURITY_DISABLED, error_message: why(), ..Default::default() };
-    let filter_results = request.filters.iter().map(|_| refused()).collect();
-    CallPlan::answer(&DeleteAclsResponse { filter_results, ..Default::default() }, call.at)
+    let at = call.at;
+    let filters: Vec<Option<AclFilter>> = request.filters.into_iter().map(filter_of).collect();
+    CallPlan::ask(DeleteQuery { filters: filters.iter().flatten().cloned().collect() }, move |reply: DeleteReply, _| {
+        let refusal = reply.result.as_ref().err().copied();
+        let mut deleted = reply.result.into_iter().flatten();
+        let results = filters.iter().map(|filter| {
+            let error = refusal.or(filter.is_none().then_some(ErrorCode::InvalidRequest));
+            let matching_acls = filter.as_ref().and_then(|_| deleted.next()).into_iter().flatten().map(on_wire).collect();
+            DeleteAclsFilterResult {
+                error_code: number_of(error),
+                error_message: reason(error),
+                matching_acls,
+                ..Default::default()
+            }
+        });
+        CallPlan::answer(&DeleteAclsResponse { filter_results: results.collect(), ..Default::default() }, at)
+    })
 }

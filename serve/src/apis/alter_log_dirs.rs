@@ -6,6 +6,7 @@
 use tribunal::config::Value as _;
 use tribunal::error::ErrorCode;
 use tribunal::protocol::{MetadataRequest, MetadataResponse};
+use tribunal::security::Operation;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirPartitionResult, AlterReplicaLogDirTopicResult, AlterReplicaLogDirsRequest, AlterReplicaLogDirsResponse,
@@ -37,6 +38,9 @@ pub(super) fn alter(request: AlterReplicaLogDirsRequest, call: &ClientCall<'_>) 
 }
 
 fn move_replica(topic: &str, index: i32, path: &str, cluster: &BrokerCluster<'_>) -> i16 {
+    if let Err(error) = cluster.need_on_cluster(Operation::Alter) {
+        return error.number();
+    }
     let directories = cluster.config.log_dirs.text();
     let Some(wanted) = directories.split(',').position(|directory| directory == path) else { return code::LOG_DIR_NOT_FOUND };
     let partition = cluster.partition(topic, Uuid::default(), index);

@@ -8,6 +8,7 @@ use tribunal::protocol::{
     ConfigChange, ConfigResource, DescribeConfigsRequest as DescribeQuery, DescribeConfigsResponse as DescribeReply,
     DescribedConfig, IncrementalAlterConfigsRequest as AlterQuery, IncrementalAlterConfigsResponse as AlterReply,
 };
+use tribunal::security::{Operation, ResourceKind};
 use tribunal_wire::messages::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use tribunal_wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig, IncrementalAlterConfigsRequest,
@@ -180,7 +181,15 @@ fn carry_out(
 ) -> CallPlan {
     let names: Vec<(i8, String)> = asked.iter().map(|item| (item.kind, item.name.clone())).collect();
     for item in &mut asked {
-        if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
+        let may = match item.kind {
+            TOPIC => cluster.need(Operation::AlterConfigs, ResourceKind::Topic, &item.name),
+            GROUP => cluster.need(Operation::AlterConfigs, ResourceKind::Group, &item.name),
+            _ => cluster.need_on_cluster(Operation::AlterConfigs),
+        };
+        // The controller judges the right for what gets to it.
+        if let Some(error) = may.err().filter(|_| validate_only || item.changes.is_empty()) {
+            item.refusal = Some((error, reasons::NO_RIGHT.to_owned()));
+        } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
             item.refusal = Some((ErrorCode::InvalidRequest, "Each resource must appear at most once.".to_owned()));
         } else if item.refusal.is_none() && item.kind == GROUP {
             item.refusal = group_refusal(&item.changes);
@@ -238,8 +247,11 @@ const LISTED: [i8; 5] = [TOPIC, BROKER, 8, 16, GROUP];
 
 /// Lists the topics and brokers; other resources have no configuration here.
 pub(super) fn list_resources(request: ListConfigResourcesRequest, call: &ClientCall<'_>) -> CallPlan {
-    if request.resource_types.iter().any(|kind| !LISTED.contains(kind)) {
-        let error_code = ErrorCode::UnsupportedVersion.number();
+    let is_unknown = request.resource_types.iter().any(|kind| !LISTED.contains(kind));
+    if let Some(error) =
+        call.cluster.need_on_cluster(Operation::DescribeConfigs).err().or(is_unknown.then_some(ErrorCode::UnsupportedVersion))
+    {
+        let error_code = error.number();
         return CallPlan::answer(&ListConfigResourcesResponse { error_code, ..Default::default() }, call.at);
     }
     let image = call.cluster.image;

@@ -10,6 +10,7 @@ use tribunal::protocol::{
     ConsumerGroupHeartbeatRequest as BeatQuery, ConsumerGroupHeartbeatResponse as BeatReply, DescribedGroup as GroupReply,
     DescribedMember, NamedPartition,
 };
+use tribunal::security::ResourceKind;
 use tribunal_wire::messages::consumer_group_describe::{
     Assignment as Described, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup, Member,
     TopicPartitions as DescribedPartitions,
@@ -20,7 +21,7 @@ use tribunal_wire::messages::consumer_group_heartbeat::{
 
 use super::{by_topic, reasons};
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _, millis_of, number_of, operations, topic_of, uuid_of};
+use crate::cluster::{BrokerCluster, OnWire as _, millis_of, number_of, topic_of, uuid_of};
 
 /// From this version on a member makes its own id (KIP-1082); before, the coordinator does.
 const WITH_OWN_ID: i16 = 1;
@@ -85,7 +86,7 @@ pub(super) fn describe(request: ConsumerGroupDescribeRequest, call: &ClientCall<
         let groups = reply.groups.into_iter().map(|(group, result)| {
             let described = described(group.to_string(), result, cluster);
             let is_asked = request.include_authorized_operations && described.error_code == 0;
-            DescribedGroup { authorized_operations: operations::asked(is_asked, operations::GROUP), ..described }
+            DescribedGroup { authorized_operations: cluster.operations(is_asked, ResourceKind::Group, &group), ..described }
         });
         CallPlan::answer(&ConsumerGroupDescribeResponse { groups: groups.collect(), ..Default::default() }, at)
     })

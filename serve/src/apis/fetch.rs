@@ -11,6 +11,7 @@ use tribunal::ids::{BrokerId, Offset, TopicPartition};
 use tribunal::protocol::{
     FetchPartition, FetchRequest as Query, FetchResponse as Reply, FetchedPartition, LeaderIdAndEpoch as Leader,
 };
+use tribunal::security::Operation;
 use tribunal::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::fetch::{
@@ -54,7 +55,7 @@ pub(super) fn fetch(request: FetchRequest, call: &ClientCall<'_>) -> CallPlan {
     let mut names = Vec::with_capacity(wanted.len());
     let mut answered = Vec::new();
     for Wanted { name, from } in wanted {
-        match call.cluster.partition(&name.topic, name.id, name.index) {
+        match call.cluster.partition_to(Operation::Read, &name.topic, name.id, name.index) {
             Ok(partition) => {
                 partitions.push(FetchPartition { partition, ..from });
                 names.push(name);

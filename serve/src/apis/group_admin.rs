@@ -9,6 +9,7 @@ use tribunal::protocol::{
     DescribeGroupsResponse as DescribeReply, DescribedGroup as GroupReply, DescribedMember, ListGroupsRequest as ListQuery,
     ListGroupsResponse as ListReply,
 };
+use tribunal::security::ResourceKind;
 use tribunal_wire::Version;
 use tribunal_wire::messages::delete_groups::{DeletableGroupResult, DeleteGroupsRequest, DeleteGroupsResponse};
 use tribunal_wire::messages::describe_groups::{
@@ -20,7 +21,7 @@ use super::groups::{CONSUMER, untyped};
 use super::member_data::{assignment_bytes, subscription_bytes};
 use super::reasons;
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{number_of, operations};
+use crate::cluster::number_of;
 
 /// Before this version of DescribeGroups an unknown group is one in the state "Dead" (KIP-1043).
 const KNOWS_UNKNOWN: i16 = 6;
@@ -55,11 +56,11 @@ fn kind_name(kind: GroupKind) -> &'static str {
 pub(super) fn describe_groups(request: DescribeGroupsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
     let groups = request.groups.into_iter().map(Arc::new).collect();
-    CallPlan::ask(DescribeQuery { groups }, move |reply: DescribeReply, _| {
+    CallPlan::ask(DescribeQuery { groups }, move |reply: DescribeReply, cluster| {
         let groups = reply.groups.into_iter().map(|(group, result)| {
             let described = described(group.to_string(), result, at);
             let is_asked = request.include_authorized_operations && described.error_code == 0;
-            DescribedGroup { authorized_operations: operations::asked(is_asked, operations::GROUP), ..described }
+            DescribedGroup { authorized_operations: cluster.operations(is_asked, ResourceKind::Group, &group), ..described }
         });
         CallPlan::answer(&DescribeGroupsResponse { groups: groups.collect(), ..Default::default() }, at)
     })

@@ -67,6 +67,13 @@ fn answer_coordinators(mut coordinators: Vec<Coordinator>, at: Version) -> CallP
     let Some(Coordinator { node_id, host, port, error_code, error_message, .. }) = coordinators.pop() else {
         return CallPlan::Close;
     };
+    // In these versions Kafka adds the text of the error, and librdkafka shows it.
+    let texts = [
+        (ErrorCode::GroupAuthorizationFailed, "Group authorization failed."),
+        (ErrorCode::TransactionalIdAuthorizationFailed, "Transactional Id authorization failed."),
+    ];
+    let error_message =
+        texts.into_iter().find(|(code, _)| code.number() == error_code).map(|(_, text)| text.to_owned()).or(error_message);
     CallPlan::answer(&FindCoordinatorResponse { node_id, host, port, error_code, error_message, ..Default::default() }, at)
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use tribunal::config::Value as _;
 use tribunal::ids::LogDirectory;
 use tribunal::protocol::{MetadataRequest, MetadataResponse};
+use tribunal::security::Operation;
 use tribunal_wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -18,6 +19,9 @@ pub(super) fn describe(request: DescribeLogDirsRequest, call: &ClientCall<'_>) -
     // Any request that goes its way shows whether the broker answers.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
+        if let Err(error) = cluster.need_on_cluster(Operation::Describe) {
+            return CallPlan::answer(&DescribeLogDirsResponse { error_code: error.number(), ..Default::default() }, at);
+        }
         let is_wanted = |topic: &str, index: i32| {
             let topics = request.topics.as_ref();
             topics.is_none_or(|topics| topics.iter().any(|item| item.topic == topic && item.partitions.contains(&index)))

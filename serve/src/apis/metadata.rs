@@ -4,6 +4,7 @@ use tribunal::error::ErrorCode;
 use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use tribunal::ids::{BrokerId, BrokerSet};
 use tribunal::protocol::{MetadataPartition, MetadataRequest as Query, MetadataResponse as Reply, MetadataTopic};
+use tribunal::security::{CLUSTER_NAME, Operation, ResourceKind};
 use tribunal_wire::messages::describe_cluster::{DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse};
 use tribunal_wire::messages::describe_topic_partitions::{
     AnsweredCursor, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, DescribeTopicPartitionsResponsePartition,
@@ -16,7 +17,7 @@ use tribunal_wire::messages::metadata::{
 use tribunal_wire::{Uuid, Version};
 
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _, code, number_of, operations, topic_of, uuid_of};
+use crate::cluster::{BrokerCluster, OnWire as _, code, number_of, topic_of, uuid_of};
 
 /// The id of every served cluster, in the form of Kafka's.
 pub(super) const CLUSTER_ID: &str = "TribunalServesTheseAAA";
@@ -40,17 +41,25 @@ pub(super) fn metadata(request: MetadataRequest, call: &ClientCall<'_>) -> CallP
             continue;
         }
         match topic_of(topic.topic_id).and_then(|id| call.cluster.image.topic(id)) {
-            Some(topic) => topics.push(topic.name.clone()),
-            None => unknown.push(topic.topic_id),
+            // An id is no secret, but the name that belongs to it is.
+            Some(known) => match call.cluster.need(Operation::Describe, ResourceKind::Topic, &known.name) {
+                Ok(()) => topics.push(known.name.clone()),
+                Err(error) => unknown.push((topic.topic_id, error)),
+            },
+            None => unknown.push((topic.topic_id, ErrorCode::UnknownTopicId)),
         }
     }
     let query = Query { topics, all, may_create: request.allow_auto_topic_creation };
-    let cluster_operations = operations::asked(request.include_cluster_authorized_operations, operations::CLUSTER);
-    let topic_operations = operations::asked(request.include_topic_authorized_operations, operations::TOPIC);
+
     CallPlan::ask(query, move |reply: Reply, cluster| {
         let mut body = metadata_body(reply, &unknown, cluster);
-        body.cluster_authorized_operations = cluster_operations;
-        body.topics.iter_mut().for_each(|topic| topic.topic_authorized_operations = topic_operations);
+        body.cluster_authorized_operations =
+            cluster.operations(request.include_cluster_authorized_operations, ResourceKind::Cluster, CLUSTER_NAME);
+        for topic in body.topics.iter_mut().filter(|topic| topic.error_code != ErrorCode::TopicAuthorizationFailed.number()) {
+            let name = topic.name.as_deref().unwrap_or_default();
+            topic.topic_authorized_operations =
+                cluster.operations(request.include_topic_authorized_operations, ResourceKind::Topic, name);
+        }
         CallPlan::answer(&body, at)
     })
 }
@@ -66,14 +75,14 @@ fn refused_metadata(request: MetadataRequest, at: Version) -> CallPlan {
     CallPlan::answer(&MetadataResponse { topics: topics.collect(), ..Default::default() }, at)
 }
 
-fn metadata_body(reply: Reply, unknown: &[Uuid], cluster: &BrokerCluster<'_>) -> MetadataResponse {
+fn metadata_body(reply: Reply, unknown: &[(Uuid, ErrorCode)], cluster: &BrokerCluster<'_>) -> MetadataResponse {
     let alive = reply.brokers;
     let brokers = alive.iter().map(|broker| {
         let (host, port) = cluster.address(broker);
         MetadataResponseBroker { node_id: broker.on_wire(), host, port, rack: cluster.rack(broker), ..Default::default() }
     });
-    let missing = unknown.iter().map(|id| MetadataResponseTopic {
-        error_code: ErrorCode::UnknownTopicId.number(),
+    let missing = unknown.iter().map(|(id, error)| MetadataResponseTopic {
+        error_code: error.number(),
         name: None,
         topic_id: *id,
         ..Default::default()
@@ -132,7 +141,11 @@ pub(super) fn describe_cluster(request: DescribeClusterRequest, call: &ClientCal
             cluster_id: CLUSTER_ID.to_owned(),
             controller_id: controller_id(reply.brokers),
             brokers: brokers.collect(),
-            cluster_authorized_operations: operations::asked(request.include_cluster_authorized_operations, operations::CLUSTER),
+            cluster_authorized_operations: cluster.operations(
+                request.include_cluster_authorized_operations,
+                ResourceKind::Cluster,
+                CLUSTER_NAME,
+            ),
             ..Default::default()
         };
         CallPlan::answer(&body, at)
@@ -148,7 +161,7 @@ pub(super) fn describe_topic_partitions(request: DescribeTopicPartitionsRequest,
     let first = request.cursor.map(|cursor| (cursor.topic_name, cursor.partition_index)).unwrap_or_default();
     let limit = usize::try_from(request.response_partition_limit.clamp(1, 2_000)).unwrap_or(1);
     let query = Query { topics: names, all, may_create: false };
-    CallPlan::ask(query, move |mut reply: Reply, _| {
+    CallPlan::ask(query, move |mut reply: Reply, cluster| {
         let alive = reply.brokers;
         reply.topics.sort_by(|one, other| one.name.cmp(&other.name));
         let (mut topics, mut count, mut next) = (Vec::new(), 0, None);
@@ -167,7 +180,11 @@ pub(super) fn describe_topic_partitions(request: DescribeTopicPartitionsRequest,
                 name: Some(topic.name.clone()),
                 topic_id: if topic.error.is_none() { uuid_of(topic.id) } else { Uuid::default() },
                 is_internal: is_internal(&topic.name),
-                topic_authorized_operations: operations::TOPIC,
+                topic_authorized_operations: cluster.operations(
+                    topic.error != Some(ErrorCode::TopicAuthorizationFailed),
+                    ResourceKind::Topic,
+                    &topic.name,
+                ),
                 partitions,
                 ..Default::default()
             });

@@ -28,6 +28,7 @@ mod replicas;
 mod topics;
 mod transaction_admin;
 mod transactions;
+mod users;
 pub(crate) mod versions;
 mod voters;
 
@@ -68,6 +69,7 @@ handlers! {
     14 sync_group SyncGroupRequest => groups::sync_group;
     15 describe_groups DescribeGroupsRequest => group_admin::describe_groups;
     16 list_groups ListGroupsRequest => group_admin::list_groups;
+    17 sasl_handshake SaslHandshakeRequest => users::handshake;
     18 api_versions ApiVersionsRequest => versions::api_versions;
     19 create_topics CreateTopicsRequest => topics::create_topics;
     20 delete_topics DeleteTopicsRequest => topics::delete_topics;
@@ -86,6 +88,7 @@ handlers! {
     33 alter_configs AlterConfigsRequest => configs::replace;
     34 alter_replica_log_dirs AlterReplicaLogDirsRequest => alter_log_dirs::alter;
     35 describe_log_dirs DescribeLogDirsRequest => log_dirs::describe;
+    36 sasl_authenticate SaslAuthenticateRequest => users::authenticate;
     37 create_partitions CreatePartitionsRequest => topics::create_partitions;
     42 delete_groups DeleteGroupsRequest => group_admin::delete_groups;
     43 elect_leaders ElectLeadersRequest => replicas::elect_leaders;
@@ -93,6 +96,9 @@ handlers! {
     45 alter_partition_reassignments AlterPartitionReassignmentsRequest => replicas::alter_reassignments;
     46 list_partition_reassignments ListPartitionReassignmentsRequest => replicas::list_reassignments;
     47 offset_delete OffsetDeleteRequest => commits::offset_delete;
+    48 describe_client_quotas DescribeClientQuotasRequest => users::describe_quotas;
+    50 describe_user_scram_credentials DescribeUserScramCredentialsRequest => users::describe;
+    51 alter_user_scram_credentials AlterUserScramCredentialsRequest => users::alter;
     55 describe_quorum DescribeQuorumRequest => replicas::describe_quorum;
     57 update_features UpdateFeaturesRequest => replicas::update_features;
     60 describe_cluster DescribeClusterRequest => metadata::describe_cluster;
@@ -145,10 +151,11 @@ mod tests {
     use tribunal_wire::NAMES;
 
     use super::*;
+    use crate::security::sasl;
 
     #[test]
     fn the_answers_of_every_served_api_can_be_harmed() {
-        let served = SERVED.iter().filter(|key| **key != versions::KEY);
+        let served = SERVED.iter().filter(|key| ![versions::KEY, sasl::HANDSHAKE, sasl::AUTHENTICATE].contains(key));
         let served: Vec<(&str, i16)> =
             served.filter_map(|key| NAMES.iter().find(|(known, _)| known == key).map(|(key, name)| (*name, *key))).collect();
         assert_eq!(ANSWERED_APIS.map(|(name, key)| (name, i16::from(key))).to_vec(), served);

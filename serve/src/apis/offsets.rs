@@ -96,11 +96,11 @@ fn listed_offset(partition_index: i32, listed: Result<Option<ListedOffset>, Erro
 
 pub(super) fn offset_for_leader_epoch(request: OffsetForLeaderEpochRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    let (mut partitions, mut is_known) = (Vec::new(), Vec::new());
+    let (mut partitions, mut refused) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         for item in &topic.partitions {
-            let partition = call.cluster.partition(&topic.topic, Uuid::default(), item.partition).ok();
-            is_known.push(partition.is_some());
+            let partition = call.cluster.partition(&topic.topic, Uuid::default(), item.partition);
+            refused.push(partition.err());
             partitions.extend(partition.map(|partition| OffsetForLeaderPartition {
                 partition,
                 current_leader_epoch: epoch_of(item.current_leader_epoch),
@@ -109,10 +109,10 @@ pub(super) fn offset_for_leader_epoch(request: OffsetForLeaderEpochRequest, call
         }
     }
     CallPlan::ask(EpochQuery { partitions }, move |reply: EpochReply, _| {
-        let (mut reply, mut is_known) = (reply.partitions.into_iter(), is_known.into_iter());
+        let (mut reply, mut refused) = (reply.partitions.into_iter(), refused.into_iter());
         let topics = request.topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|item| {
-                let end = if is_known.next() == Some(true) { reply.next() } else { None };
+                let end = refused.next().flatten().map_or_else(|| reply.next().ok_or(ErrorCode::UnknownTopicOrPartition), Err);
                 end_offset(item.partition, end)
             });
             OffsetForLeaderTopicResult { topic: topic.topic.clone(), partitions: partitions.collect(), ..Default::default() }
@@ -121,10 +121,10 @@ pub(super) fn offset_for_leader_epoch(request: OffsetForLeaderEpochRequest, call
     })
 }
 
-fn end_offset(partition: i32, end: Option<EndOffset>) -> EpochEndOffset {
-    let Some(end) = end else {
-        let error_code = ErrorCode::UnknownTopicOrPartition.number();
-        return EpochEndOffset { partition, error_code, ..Default::default() };
+fn end_offset(partition: i32, end: Result<EndOffset, ErrorCode>) -> EpochEndOffset {
+    let end = match end {
+        Ok(end) => end,
+        Err(error) => return EpochEndOffset { partition, error_code: error.number(), ..Default::default() },
     };
     EpochEndOffset {
         partition,

@@ -11,6 +11,7 @@ use tribunal::protocol::{
     ProducedPartition,
 };
 use tribunal::record::{BatchHeader, Compression, RecordBatch};
+use tribunal::security::{Operation, ResourceKind};
 use tribunal::time::Duration;
 use tribunal_wire::Version;
 use tribunal_wire::messages::produce::{
@@ -40,10 +41,15 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
     let mut refused = Vec::new();
     for topic in &request.topic_data {
         for item in &topic.partition_data {
-            let partition = call.cluster.partition(&topic.name, topic.topic_id, item.index);
+            let partition = call.cluster.partition_to(Operation::Write, &topic.name, topic.topic_id, item.index);
             // An operator's tool may write there, by this name alone (`AdminUtils.ADMIN_CLIENT_ID`).
-            let is_closed =
-                |partition: &TopicPartition| is_internal(&call.cluster.name(partition.topic)) && call.client != "__admin_client";
+            let is_closed = |partition: &TopicPartition| {
+                let name = call.cluster.name(partition.topic);
+                // Without the right the broker refuses it for that.
+                is_internal(&name)
+                    && call.client != "__admin_client"
+                    && call.cluster.need(Operation::Write, ResourceKind::Topic, &name).is_ok()
+            };
             let partition = partition
                 .and_then(|partition| if is_closed(&partition) { Err(ErrorCode::InvalidTopicException) } else { Ok(partition) });
             match partition.and_then(|partition| Ok((partition, one_batch(item.records.as_ref(), at)?))) {

@@ -17,6 +17,7 @@ use crate::definitions;
 pub(super) fn of_new_topic(error: ErrorCode, topic: &NewTopic, cluster: &BrokerCluster<'_>) -> Option<String> {
     let name = &topic.name;
     match error {
+        ErrorCode::TopicAuthorizationFailed => Some(NO_RIGHT.to_owned()),
         ErrorCode::TopicAlreadyExists => Some(format!("Topic '{name}' already exists.")),
         ErrorCode::InvalidTopicException => of_name(name, cluster),
         ErrorCode::PolicyViolation => Some(of_size(cluster)),
@@ -192,3 +193,6 @@ pub(super) fn of_election(error: ErrorCode, partition: &NamedPartition, cluster:
 pub(super) fn of_group(error: ErrorCode, group: &str) -> Option<String> {
     (error == ErrorCode::GroupIdNotFound).then(|| format!("Group {group} not found."))
 }
+
+/// What a client without the right is told.
+pub(super) const NO_RIGHT: &str = "Authorization failed.";

@@ -6,9 +6,10 @@ use tribunal::ids::{BrokerId, BrokerSet, PartitionIndex, ProcessId};
 use tribunal::protocol::{
     AlterPartitionReassignmentsRequest as AlterQuery, AlterPartitionReassignmentsResponse as AlterReply,
     DescribeQuorumRequest as QuorumQuery, DescribeQuorumResponse as QuorumReply, ElectLeadersRequest as ElectQuery,
-    ElectLeadersResponse as ElectReply, ElectionType, NamedPartition, Reassignment, UpdateFeaturesRequest as FeaturesQuery,
-    UpdateFeaturesResponse as FeaturesReply,
+    ElectLeadersResponse as ElectReply, ElectionType, ItemsDone, NamedPartition, Reassignment,
+    UpdateFeaturesRequest as FeaturesQuery, UpdateFeaturesResponse as FeaturesReply,
 };
+use tribunal::security::Operation;
 use tribunal_wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, ReassignablePartitionResponse,
     ReassignableTopicResponse,
@@ -95,6 +96,10 @@ pub(super) fn alter_reassignments(request: AlterPartitionReassignmentsRequest, c
 }
 
 pub(super) fn list_reassignments(request: ListPartitionReassignmentsRequest, call: &ClientCall<'_>) -> CallPlan {
+    if let Err(error) = call.cluster.need_on_cluster(Operation::Describe) {
+        let body = ListPartitionReassignmentsResponse { error_code: error.number(), error_message: None, ..Default::default() };
+        return CallPlan::answer(&body, call.at);
+    }
     let image = call.cluster.image;
     let is_wanted = |topic: &str, index: i32| {
         request
@@ -198,6 +203,10 @@ pub(super) fn update_features(request: UpdateFeaturesRequest, call: &ClientCall<
         };
         CallPlan::answer(&body, at)
     };
+
+    if let Some(error) = call.cluster.need_on_cluster(Operation::Alter).err().filter(|_| request.validate_only) {
+        return answer(FeaturesReply(ItemsDone::refused(error)), &call.cluster);
+    }
     if request.validate_only {
         return answer(FeaturesReply(call.cluster.preview(|preview| preview.update_features(&query))), &call.cluster);
     }

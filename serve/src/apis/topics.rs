@@ -7,6 +7,7 @@ use tribunal::protocol::{
     CreateTopicsResponse as CreateReply, CreatedTopic, DeleteRecordsRequest as RecordsQuery, DeleteRecordsResponse as RecordsReply,
     DeleteTopicsRequest as DeleteQuery, DeleteTopicsResponse as DeleteReply, ItemsDone, MorePartitions, NamedPartition, NewTopic,
 };
+use tribunal::security::{Operation, ResourceKind};
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::create_partitions::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreatePartitionsTopic, CreatePartitionsTopicResult,
@@ -26,7 +27,20 @@ use crate::cluster::{
 pub(super) fn create_topics(request: CreateTopicsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
     let topics: Vec<NewTopic> = request.topics.iter().map(|topic| new_topic(topic, &call.cluster)).collect();
-    let refused: Vec<Option<(ErrorCode, String)>> = request.topics.iter().map(misfit).collect();
+    let refused: Vec<Option<(ErrorCode, String)>> = request
+        .topics
+        .iter()
+        .map(|topic| {
+            let misfit = misfit(topic);
+            // The controller judges the right for what gets to it.
+            let stays_here = request.validate_only || misfit.is_some();
+            let may = call
+                .cluster
+                .need_on_cluster(Operation::Create)
+                .or_else(|_| call.cluster.need(Operation::Create, ResourceKind::Topic, &topic.name));
+            may.err().filter(|_| stays_here).map(|error| (error, reasons::NO_RIGHT.to_owned())).or(misfit)
+        })
+        .collect();
     let asked = topics.iter().zip(&refused).filter(|(_, refused)| refused.is_none()).map(|(topic, _)| topic.clone());
     let query = CreateQuery { topics: asked.collect(), timeout: FORWARDING_TIMEOUT };
     if request.validate_only {
@@ -140,13 +154,19 @@ pub(super) fn delete_topics(request: DeleteTopicsRequest, call: &ClientCall<'_>)
     });
     let named: Vec<(Option<String>, Uuid)> = named.collect();
     let topics = named.iter().filter_map(|(name, _)| name.clone()).collect();
-    CallPlan::ask(DeleteQuery { topics, timeout: FORWARDING_TIMEOUT }, move |reply: DeleteReply, _| {
+    CallPlan::ask(DeleteQuery { topics, timeout: FORWARDING_TIMEOUT }, move |reply: DeleteReply, cluster| {
         let mut items = reply.0.items.into_iter();
         let responses = named.into_iter().map(|(name, topic_id)| {
             let error = match name {
                 Some(_) => reply.0.error.or_else(|| items.next().and_then(|(_, error)| error)),
                 None => Some(ErrorCode::UnknownTopicId),
             };
+            // Who has asked by an id does not learn the name without the right.
+            let is_hidden = |name: &String| {
+                error == Some(ErrorCode::TopicAuthorizationFailed)
+                    && cluster.need(Operation::Describe, ResourceKind::Topic, name).is_err()
+            };
+            let name = name.filter(|name| topic_id == Uuid::default() || !is_hidden(name));
             DeletableTopicResult { error_code: number_of(error), error_message: None, name, topic_id, ..Default::default() }
         });
         CallPlan::answer(&DeleteTopicsResponse { responses: responses.collect(), ..Default::default() }, at)
@@ -177,7 +197,11 @@ pub(super) fn create_partitions(request: CreatePartitionsRequest, call: &ClientC
         CallPlan::answer(&CreatePartitionsResponse { results: results.collect(), ..Default::default() }, at)
     };
     if request.validate_only {
-        return answer(call.cluster.preview(|preview| preview.create_partitions(&query)), &call.cluster);
+        let mut done = call.cluster.preview(|preview| preview.create_partitions(&query));
+        for (topic, error) in &mut done.items {
+            *error = call.cluster.need(Operation::Alter, ResourceKind::Topic, topic).err().or(*error);
+        }
+        return answer(done, &call.cluster);
     }
     CallPlan::ask(query, move |reply: PartitionsReply, cluster| answer(reply.0, cluster))
 }

@@ -14,6 +14,7 @@ use tribunal::protocol::{
     ListTransactionsRequest as ListQuery, ListTransactionsResponse as ListReply, TransactionMarker as MarkerQuery,
     WriteTxnMarkersRequest as MarkersQuery, WriteTxnMarkersResponse as MarkersReply,
 };
+use tribunal::security::Operation;
 use tribunal_wire::Uuid;
 use tribunal_wire::messages::describe_producers::{
     DescribeProducersRequest, DescribeProducersResponse, PartitionResponse, ProducerState, TopicResponse,
@@ -134,7 +135,7 @@ pub(super) fn describe_producers(request: DescribeProducersRequest, call: &Clien
     let at = call.at;
     let named = request.topics.iter().flat_map(|topic| topic.partition_indexes.iter().map(|index| (topic.name.clone(), *index)));
     let named = named.map(|(topic, index)| {
-        let partition = call.cluster.partition(&topic, Uuid::default(), index);
+        let partition = call.cluster.partition_to(Operation::Read, &topic, Uuid::default(), index);
         (topic, index, partition)
     });
     let named: Vec<(String, i32, Result<TopicPartition, ErrorCode>)> = named.collect();
@@ -195,11 +196,14 @@ pub(super) fn write_markers(request: WriteTxnMarkersRequest, call: &ClientCall<'
         partitions: named.iter().filter_map(|(_, _, partition)| *partition).collect(),
     });
     let queries: Vec<MarkerQuery> = queries.collect();
-    CallPlan::ask(MarkersQuery { markers: queries.clone() }, move |reply: MarkersReply, _| {
+    CallPlan::ask(MarkersQuery { markers: queries.clone() }, move |reply: MarkersReply, cluster| {
+        // Without the right all partitions have the same error, whether they exist or not.
+        let refusal =
+            cluster.need_on_cluster(Operation::Alter).or_else(|_| cluster.need_on_cluster(Operation::ClusterAction)).err();
         let markers = request.markers.iter().zip(named).zip(reply.by_marker(&queries)).map(|((marker, named), reply)| {
             let results = named.into_iter().map(|(topic, partition_index, partition)| {
                 let found = partition.and_then(|partition| reply.iter().find(|(other, _)| *other == partition));
-                let error = found.map_or(Some(ErrorCode::UnknownTopicOrPartition), |(_, error)| *error);
+                let error = found.map_or(refusal.or(Some(ErrorCode::UnknownTopicOrPartition)), |(_, error)| *error);
                 (topic, WritableTxnMarkerPartitionResult { partition_index, error_code: number_of(error), ..Default::default() })
             });
             let topics = by_topic(results).into_iter();

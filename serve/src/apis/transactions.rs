@@ -10,6 +10,7 @@ use tribunal::protocol::{
     AddPartitionsToTxnResponse as PartitionsReply, EndTxnRequest as EndQuery, EndTxnResponse as EndReply, Request,
     TransactionalProducer, TxnOffsetCommitRequest as CommitQuery, TxnOffsetCommitResponse as CommitReply,
 };
+use tribunal::security::Operation;
 use tribunal_wire::messages::add_offsets_to_txn::{AddOffsetsToTxnRequest, AddOffsetsToTxnResponse};
 use tribunal_wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnResult,
@@ -25,7 +26,7 @@ use super::by_topic;
 use super::commits::{named, to_commit};
 use super::producers::{identity_of, numbers_of};
 use crate::call::{CallPlan, ClientCall};
-use crate::cluster::{BrokerCluster, OnWire as _, code, number_of};
+use crate::cluster::{BrokerCluster, OnWire as _, number_of};
 
 /// From this version on AddPartitionsToTxn has several transactions.
 const SEVERAL_TRANSACTIONS: i16 = 4;
@@ -95,7 +96,7 @@ fn partitions<'r>(
     cluster: &'r BrokerCluster<'_>,
 ) -> impl Iterator<Item = (&'r str, i32, Result<TopicPartition, ErrorCode>)> {
     let all = topics.iter().flat_map(|topic| topic.partitions.iter().map(|index| (topic.name.as_str(), *index)));
-    all.map(|(topic, index)| (topic, index, cluster.partition(topic, Uuid::default(), index)))
+    all.map(|(topic, index)| (topic, index, cluster.partition_to(Operation::Write, topic, Uuid::default(), index)))
 }
 
 /// Without a reply nothing was added.
@@ -107,7 +108,7 @@ fn partition_results(
     let results = partitions(topics, cluster).map(|(topic, partition_index, partition)| {
         let partition_error_code = match (partition, reply) {
             (Err(error), _) => error.number(),
-            (Ok(_), None) => code::OPERATION_NOT_ATTEMPTED,
+            (Ok(_), None) => ErrorCode::OperationNotAttempted.number(),
             (Ok(partition), Some(reply)) => {
                 number_of(reply.partitions.iter().find(|(other, _)| *other == partition).and_then(|(_, error)| *error))
             }

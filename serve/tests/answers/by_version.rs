@@ -8,13 +8,15 @@ use std::fmt::{Debug, Write as _};
 
 use tribunal_wire::messages::{
     add_offsets_to_txn, add_partitions_to_txn, add_raft_voter, alter_configs, alter_partition_reassignments,
-    alter_replica_log_dirs, api_versions, consumer_group_describe, consumer_group_heartbeat, create_acls, create_partitions,
-    create_topics, delete_acls, delete_groups, delete_records, delete_topics, describe_acls, describe_cluster, describe_configs,
-    describe_groups, describe_log_dirs, describe_producers, describe_quorum, describe_topic_partitions, describe_transactions,
-    elect_leaders, end_txn, fetch, find_coordinator, heartbeat, incremental_alter_configs, init_producer_id, join_group,
-    leave_group, list_config_resources, list_groups, list_offsets, list_partition_reassignments, list_transactions, metadata,
-    offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch, produce, remove_raft_voter, sync_group, txn_offset_commit,
-    update_features, write_txn_markers,
+    alter_replica_log_dirs, alter_user_scram_credentials as alter_users, api_versions, consumer_group_describe,
+    consumer_group_heartbeat, create_acls, create_partitions, create_topics, delete_acls, delete_groups, delete_records,
+    delete_topics, describe_acls, describe_client_quotas, describe_cluster, describe_configs, describe_groups, describe_log_dirs,
+    describe_producers, describe_quorum, describe_topic_partitions, describe_transactions,
+    describe_user_scram_credentials as describe_users, elect_leaders, end_txn, fetch, find_coordinator, heartbeat,
+    incremental_alter_configs, init_producer_id, join_group, leave_group, list_config_resources, list_groups, list_offsets,
+    list_partition_reassignments, list_transactions, metadata, offset_commit, offset_delete, offset_fetch, offset_for_leader_epoch,
+    produce, remove_raft_voter, sasl_authenticate, sasl_handshake, sync_group, txn_offset_commit, update_features,
+    write_txn_markers,
 };
 use tribunal_wire::{APIS, NAMES, Uuid, Wire};
 
@@ -931,13 +933,60 @@ const CLUSTER: &[Situation] = &[
     },
 ];
 
+const USERS: &[Situation] = &[
+    Situation {
+        api: 17,
+        what: "a port without SASL",
+        ask: |asked| {
+            let request = sasl_handshake::SaslHandshakeRequest { mechanism: "PLAIN".to_owned(), ..Default::default() };
+            asked.of_any::<sasl_handshake::SaslHandshakeResponse>(&request)
+        },
+    },
+    Situation {
+        api: 36,
+        what: "a port without SASL",
+        ask: |asked| {
+            asked.of_any::<sasl_authenticate::SaslAuthenticateResponse>(&sasl_authenticate::SaslAuthenticateRequest::default())
+        },
+    },
+    Situation {
+        api: 48,
+        what: "nothing",
+        ask: |asked| {
+            asked.of_any::<describe_client_quotas::DescribeClientQuotasResponse>(
+                &describe_client_quotas::DescribeClientQuotasRequest::default(),
+            )
+        },
+    },
+    Situation {
+        api: 50,
+        what: "an unknown user",
+        ask: |asked| {
+            let users = Some(vec![describe_users::UserName { name: "nobody".to_owned(), ..Default::default() }]);
+            let request = describe_users::DescribeUserScramCredentialsRequest { users, ..Default::default() };
+            asked.of_any::<describe_users::DescribeUserScramCredentialsResponse>(&request)
+        },
+    },
+    Situation {
+        api: 51,
+        what: "an unknown user",
+        ask: |asked| {
+            let deletions =
+                vec![alter_users::ScramCredentialDeletion { name: "nobody".to_owned(), mechanism: 1, ..Default::default() }];
+            let request = alter_users::AlterUserScramCredentialsRequest { deletions, ..Default::default() };
+            asked.of_any::<alter_users::AlterUserScramCredentialsResponse>(&request)
+        },
+    },
+];
+
 /// A line for each situation, with the errors from the first version to the last.
 fn ask_all(cluster: &Cluster) -> String {
     let orders = cluster.create_topic("orders", 1);
     let mut text = "api\twhat Kafka objects to\terrors from the first version to the last\n".to_owned();
     for api in APIS {
         let name = NAMES.iter().find(|(key, _)| *key == api.key).map_or("?", |(_, name)| name);
-        let situations = [RECORDS, GROUPS, TRANSACTIONS, TOPICS, CLUSTER].into_iter().flatten().filter(|one| one.api == api.key);
+        let situations =
+            [RECORDS, GROUPS, TRANSACTIONS, TOPICS, CLUSTER, USERS].into_iter().flatten().filter(|one| one.api == api.key);
         for (number, situation) in situations.enumerate() {
             let errors = (api.first..=api.last).map(|version| {
                 let own = format!("{name}-{number}-{version}");

@@ -16,19 +16,27 @@
 //!
 //! When an examination is due, or put off: `shared::quiet`.
 //!
-//! Not promised: a fault other than a crash never ends. Not exercised: no quiet `heal-time` fits before the end.
+//! Not promised: a fault other than a crash never ends, or somebody was refused for a right, a password or a certificate.
+//! Not exercised: no quiet `heal-time` fits before the end.
 
 use super::change::ObservedChange;
 use super::clients::standstill::Standstill;
 use super::finding::{CheckContext, ClaimPromise, Finding};
 use super::list::{Check, RunEnd, Shared};
 use super::{CheckResult, Claim};
-use tribunal_model::event::Fact;
+use tribunal_model::event::{Fact, NetworkFact};
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Converges {
     readers: Standstill,
     finding: Finding,
+    /// Somebody lacked a right, a password or a valid certificate. Time does not heal that, and a client may have ended of it.
+    has_refusals: bool,
+}
+
+fn is_refusal(fact: &Fact) -> bool {
+    use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused};
+    matches!(fact, Fact::Network(AccessDenied { .. } | CertificateRefused { .. } | LoginRefused { .. }))
 }
 
 impl Check for Converges {
@@ -41,10 +49,11 @@ impl Check for Converges {
     };
 
     fn observes(fact: &Fact) -> bool {
-        Standstill::observes(fact)
+        Standstill::observes(fact) || is_refusal(fact)
     }
 
     fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
+        self.has_refusals |= is_refusal(&ctx.event.fact);
         if shared.promises.steady_readers.contains(&ctx.event.process) {
             self.readers.observe(ctx.event);
         }
@@ -72,7 +81,8 @@ impl Check for Converges {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = ClaimPromise::when(!end.promises.never_healed, "a fault is never ended");
+        let why = if end.promises.never_healed { "a fault is never ended" } else { "somebody was refused" };
+        let promise = ClaimPromise::when(!end.promises.never_healed && !self.has_refusals, why);
         self.finding.result(&Self::CLAIM, promise, end)
     }
 }

@@ -13,6 +13,8 @@ use super::group::no_stale_commit::NoStaleCommit;
 use super::group::one_owner_per_partition::OneOwnerPerPartition;
 use super::group::processed::{ProcessedAtLeastOnce, ProcessedAtMostOnce};
 use super::promises::Promises;
+use super::rights::no_read_without_right::NoReadWithoutRight;
+use super::rights::refused_write_not_stored::RefusedWriteNotStored;
 use super::storage::compaction_contract::CompactionContract;
 use super::storage::reader_up_to_date::ReaderUpToDate;
 use super::storage::retention_contract::RetentionContract;
@@ -211,6 +213,8 @@ checks! {
     reader_up_to_date: ReaderUpToDate,
     recovery_prefix: RecoveryPrefix,
     index_matches_scan: IndexMatchesScan,
+    no_read_without_right: NoReadWithoutRight,
+    refused_write_not_stored: RefusedWriteNotStored,
     assertions_hold: AssertionsHold,
     healthy: Healthy,
     converges: Converges,

@@ -9,6 +9,7 @@
 //! |---|---|
 //! | `durability` · `replicas` | records survive · the copies of a partition agree |
 //! | `clients` · `transactions` · `group` | each record is stored and read once, in order · a transaction is whole · each partition has one owner |
+//! | `rights` | nobody reads or writes without an ACL for it |
 //! | `storage` · `quorum` | retention and compaction delete what they may · the metadata quorum keeps its rules |
 //! | `shared` | (no check) what they share |
 //!
@@ -36,6 +37,7 @@ mod own;
 mod promises;
 mod quorum;
 mod replicas;
+mod rights;
 mod shared;
 mod storage;
 mod transactions;

@@ -5,7 +5,7 @@
 //! Called by: `explain`, the story, the verdict of a loss.
 
 use super::trace::event_at;
-use super::trouble;
+use super::{refusals, trouble};
 use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 
@@ -44,6 +44,11 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
             let process = ProcessId::Broker(*broker);
             let of_broker = |other: &&Event| match &other.fact {
                 Fact::Fault(FaultFact::LinkCut { from, .. }) => *from == process,
+                // Between it and the controller.
+                Fact::Network(NetworkFact::CertificateRefused { peer, .. }) => {
+                    let ends = [other.process, *peer];
+                    ends.contains(&process) && ends.contains(&event.process)
+                }
                 Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {}) => other.process == process,
                 Fact::World(WorldFact::ProcessCrashed { .. } | WorldFact::ProcessHalted { .. } | WorldFact::ProcessPaused {}) => {
                     other.process == process
@@ -76,7 +81,10 @@ pub fn why(events: &[Event], step: Step) -> Vec<Step> {
     let mut next = Some(step);
     while let Some(event) = next.and_then(|step| event_at(events, step)) {
         chain.push(event.step);
-        next = reason_of(events, event).or_else(|| trouble::behind(events, event)).or_else(|| cause_of(event));
+        next = reason_of(events, event)
+            .or_else(|| refusals::behind(events, event))
+            .or_else(|| trouble::behind(events, event))
+            .or_else(|| cause_of(event));
     }
     chain
 }

@@ -23,6 +23,7 @@ pub mod life;
 pub mod line;
 pub mod metrics;
 pub mod recorder;
+mod refusals;
 pub mod sealed;
 pub mod story;
 pub mod stream;

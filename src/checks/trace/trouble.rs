@@ -108,9 +108,11 @@ fn latest(before: &[Event], involved: &BTreeSet<ProcessId>, since: Instant) -> O
         Fact::Fault(FaultFact::LinkCut { from, to, .. }) => {
             involved.contains(from) && involved.contains(to) && lasted(whole.get(&(*from, *to)))
         }
-        Fact::Network(NetworkFact::MessageDropped { to, fault: Some(_), .. }) => {
-            involved.contains(&event.process) && involved.contains(to) && event.at >= since
-        }
+        Fact::Network(
+            NetworkFact::MessageDropped { to, fault: Some(_), .. }
+            | NetworkFact::CertificateRefused { peer: to, .. }
+            | NetworkFact::LoginRefused { client: to, .. },
+        ) => involved.contains(&event.process) && involved.contains(to) && event.at >= since,
         _ => false,
     });
     trouble.map(|event| event.step)

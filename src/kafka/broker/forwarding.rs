@@ -7,12 +7,14 @@
 //!
 //! Source: KIP-590; Kafka's `ForwardingManager`. Called by: the router, `Broker`.
 
+use std::sync::Arc;
+
 use super::core::BrokerCore;
 use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::Purpose;
 use tribunal_model::ids::{CorrelationId, ProcessId};
-use tribunal_model::protocol::{Request, Response};
+use tribunal_model::protocol::{EnvelopeRequest, Request, Response};
 use tribunal_model::time::{Instant, Trail};
 
 /// The unanswered requests, in the order of arrival.
@@ -51,6 +53,11 @@ impl Forwarding {
     pub(super) fn forward(&mut self, core: &BrokerCore, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         let timeout = request.timeout().unwrap_or(core.setup.config.controller_socket_timeout);
         let deadline = cx.mono().plus(timeout);
+        // The controller judges the request by the rights of the client, not by those of this broker.
+        let request = match cx.peer() {
+            Some(peer) => EnvelopeRequest { client: Arc::clone(&peer.identity), request: Box::new(request) }.into(),
+            None => request,
+        };
         self.open.push(Forwarded { reply_to, request, deadline, trail: cx.trail(), sent: None });
         self.send(core, cx);
     }

@@ -4,6 +4,7 @@
 //! * [`router`]: the dispatch of requests. One file per API: [`produce`], [`fetch`], [`list_offsets`],
 //!   [`offset_for_leader_epoch`], [`metadata`], `delete_records`, `describe_configs`; [`forwarding`] passes requests on to the
 //!   controller.
+//! * `security`: passwords and rights, before the dispatch.
 //! * `coordination`: FindCoordinator. [`groups`], `transactions`: the coordinators of groups and of transactions.
 //! * `verification`: whether a batch may begin a transaction. `peers`: the requests to other brokers about transactions.
 //! * `auto_topics`: topics that are created on demand. `producer_ids`: the identities of idempotent producers.
@@ -57,12 +58,14 @@ pub mod replicator;
 mod retention;
 pub mod roles;
 pub mod router;
+mod security;
 mod shutdown;
 mod source;
 mod transactions;
 pub mod upkeep;
 mod verification;
 
+use crate::controller::guard::Guard;
 use crate::controller::image::MetadataImage;
 use crate::raft::{Observer, ObserverSetup};
 use crate::replica::{Partitions, Purgatory, Rules};
@@ -115,6 +118,7 @@ pub struct Broker {
     producer_ids: ProducerIdSource,
     transactions: Transactions,
     new_partitions: NewPartitions,
+    guard: Guard,
 }
 
 impl Broker {
@@ -146,6 +150,7 @@ impl Broker {
             producer_ids: ProducerIdSource::default(),
             transactions: Transactions::default(),
             new_partitions: NewPartitions::default(),
+            guard: Guard::default(),
         }
     }
 
@@ -170,6 +175,7 @@ impl Broker {
         match message {
             // Kafka's broker opens its port when it is unfenced for the first time; before, connections are refused.
             Message::Request { reply_to, .. } if !self.lifecycle.is_port_open() => cx.disconnect(reply_to),
+            Message::Request { reply_to, request, .. } if cx.peer().is_some() => self.route_guarded(reply_to, request, cx),
             Message::Request { from: _, reply_to, request } => self.route(reply_to, request, cx),
             Message::Response { from, purpose, correlation, response } => {
                 self.handle_response(from, purpose, correlation, response, cx);
@@ -291,6 +297,7 @@ impl Machine for Broker {
             Input::Command(_) => panic!("the scenario gives such commands to clients only"),
         }
         self.settle_disks(cx);
+        self.guard.amend_replies(cx);
     }
 
     /// In Kafka heartbeats have their own thread and connection, which need no disk: a broker whose disk hangs stays registered,

@@ -83,6 +83,8 @@ impl Broker {
         let before = std::mem::replace(known, end);
         *known_leader = leader;
         self.apply_metadata(drained, before, cx);
+        // A change of roles answers requests that wait, and this is no turn of the broker.
+        self.guard.amend_replies(cx);
     }
 
     /// Applies newly committed metadata from the observer.

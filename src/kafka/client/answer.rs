@@ -3,6 +3,7 @@
 //!
 //! Called by: admin.
 
+use tribunal_model::event::keys::escaped;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 use tribunal_model::protocol::{ConfigSource, DescribeQuorumResponse, MetadataResponse, MetadataTopic, Response};
 
@@ -11,6 +12,10 @@ pub(super) fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::Metadata(response) => topics(response),
         Response::DescribeQuorum(response) if response.error.is_none() => quorum(response),
+        Response::DescribeAcls(response) => match &response.result {
+            Ok(acls) if acls.is_empty() => vec!["there are none".to_owned()],
+            result => result.iter().flatten().map(|acl| escaped(acl.to_string().as_bytes())).collect(),
+        },
         Response::DescribeConfigs(response) => {
             // As `kafka-configs --describe` without `--all`: only what is set.
             let set = response.result.iter().flatten().filter(|config| config.source != ConfigSource::Default);

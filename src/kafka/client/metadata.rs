@@ -55,8 +55,8 @@ struct KnownTopic {
     partitions: Vec<KnownPartition>,
     /// The last answer said that the topic does not exist.
     is_deleted: bool,
-    /// A broker said that the name is not valid.
-    has_invalid_name: bool,
+    /// A broker said that the name is not valid, or that this client may not know about the topic.
+    refusal: Option<ErrorCode>,
 }
 
 #[derive(Clone, Debug)]
@@ -267,7 +267,7 @@ impl Metadata {
             known += u32::from(received.error.is_none());
             // An error may pass soon (a topic that is being created, a partition without a leader). An invalid name never will.
             let is_partial = received.error.is_some() || received.partitions.iter().any(|partition| partition.error.is_some());
-            self.needs_update |= is_partial && !topic.has_invalid_name;
+            self.needs_update |= is_partial && topic.refusal != Some(ErrorCode::InvalidTopicException);
         }
         // Topics may have been added while the request was in flight.
         let is_in_response = |name: &str| response.topics.iter().any(|received| received.name == name);
@@ -330,9 +330,9 @@ impl Metadata {
         self.topics.get(index)?.id
     }
 
-    /// Whether a broker said that the topic's name is not valid.
-    pub(super) fn has_invalid_name(&self, index: usize) -> bool {
-        self.topics.get(index).is_some_and(|topic| topic.has_invalid_name)
+    /// The error of the last answer about a topic, if waiting does not help.
+    pub(super) fn refusal(&self, index: usize) -> Option<ErrorCode> {
+        self.topics.get(index)?.refusal
     }
 
     /// Whether the last answer said that the topic does not exist.
@@ -354,7 +354,7 @@ impl Metadata {
 
 impl KnownTopic {
     fn unknown(name: String) -> Self {
-        Self { name, id: None, partitions: Vec::new(), is_deleted: false, has_invalid_name: false }
+        Self { name, id: None, partitions: Vec::new(), is_deleted: false, refusal: None }
     }
 
     fn partition(&self, partition: PartitionIndex) -> Option<&KnownPartition> {
@@ -364,7 +364,8 @@ impl KnownTopic {
     /// Applies an answer about the topic. Returns whether anything was new.
     fn apply(&mut self, received: &MetadataTopic, tracks_topic_ids: bool) -> bool {
         self.is_deleted = received.error == Some(ErrorCode::UnknownTopicOrPartition);
-        self.has_invalid_name = received.error == Some(ErrorCode::InvalidTopicException);
+        self.refusal =
+            received.error.filter(|code| matches!(code, ErrorCode::InvalidTopicException | ErrorCode::TopicAuthorizationFailed));
         if self.is_deleted {
             // The epochs are kept: a broker that lags behind may still list the deleted topic.
             self.partitions.iter_mut().for_each(|partition| partition.leader = None);

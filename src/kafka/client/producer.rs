@@ -187,9 +187,9 @@ impl Producer {
 
     /// Chooses the partition of a record and adds it to the accumulator. Errors: what it has to wait for.
     fn try_enqueue(&mut self, waiting: &mut WaitingSend, cx: &mut Context<'_>) -> Result<(), MissingResource> {
-        // Waiting cannot make the name valid, so the send does not wait for `max.block.ms`.
-        if self.sender.has_invalid_topic(waiting.topic) {
-            self.refuse(waiting.send, ErrorCode::InvalidTopicException, cx);
+        // Waiting makes no name valid and gives no right, so the send does not wait for `max.block.ms`.
+        if let Some(code) = self.sender.topic_refusal(waiting.topic) {
+            self.refuse(waiting.send, code, cx);
             return Ok(());
         }
         let Some((topic, partitions)) = self.sender.topic(waiting.topic) else { return Err(MissingResource::Metadata) };

@@ -177,8 +177,8 @@ impl Sender {
         u32::try_from(self.metadata.partition_count(topic)).expect("partition counts fit 32 bits")
     }
 
-    pub(super) fn has_invalid_topic(&self, topic: usize) -> bool {
-        self.metadata.has_invalid_name(topic)
+    pub(super) fn topic_refusal(&self, topic: usize) -> Option<ErrorCode> {
+        self.metadata.refusal(topic)
     }
 
     /// The partitions with a leader, or all if none has one, with the lengths of their queues.

@@ -144,7 +144,8 @@ impl Controller {
         // A new cluster. Its log begins with the levels of the features, so that no server needs them in its configuration
         // (KIP-778).
         if self.committed.features().next().is_none() {
-            let records = features::bootstrap(&self.setup.variants);
+            let mut records = features::bootstrap(&self.setup.variants);
+            records.extend(self.first_records.iter().cloned());
             self.write(records, None, cx);
         }
     }

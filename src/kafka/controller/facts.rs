@@ -80,6 +80,15 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
                 let first = ProducerId(next.0.saturating_sub(u64::from(ProducerIdsRecord::BLOCK)));
                 facts.push(ControllerFact::ProducerIdsAllocated { broker: *broker, first, count: ProducerIdsRecord::BLOCK });
             }
+            Change::AclChanged { acl, is_created, end } => {
+                facts.push(ControllerFact::AclChanged { acl: Arc::clone(acl), is_created: *is_created, end: *end });
+            }
+            Change::CredentialChanged { change, is_replaced } => facts.push(ControllerFact::PasswordChanged {
+                user: Arc::new(change.user.clone()),
+                mechanism: change.mechanism,
+                is_set: change.credential.is_some(),
+                is_replaced: *is_replaced,
+            }),
             Change::ReplicasOffline(_) | Change::Nothing => {}
         }
     }

@@ -11,8 +11,9 @@
 //!   when a broker is fenced or returns.
 //! * `elections`: leader election. `elr`: eligible leader replicas. `partitions`: AlterPartition. `rebalance`: requested and
 //!   periodic elections. `reassignment`: changes of the replicas.
-//! * `topics`, `placement`: creation of topics. `configs`, `features`, `producer_ids`: other decisions. `admin`: requests with
+//! * `topics`, `placement`: creation of topics. `configs`, `features`, `producer_ids`, `security`: other decisions. `admin`: requests with
 //!   several items. `preview`: the answer to a request that is only to be validated.
+//! * `guard`: judges passwords and rights by an image, here and on the brokers.
 //! * [`image`]: the metadata as a value. [`records`]: the records of the metadata log.
 //! * `facts`: the events of committed changes. `emitted`: up to which offset they were emitted, stored across a crash.
 //!
@@ -34,6 +35,7 @@ mod elr;
 mod emitted;
 mod facts;
 mod features;
+pub(crate) mod guard;
 mod hand_out;
 pub mod image;
 mod partitions;
@@ -43,6 +45,7 @@ mod producer_ids;
 mod reassignment;
 mod rebalance;
 pub mod records;
+mod security;
 pub mod server;
 mod sessions;
 mod setup;

@@ -11,8 +11,10 @@ use std::sync::Arc;
 
 use super::activation::{Activation, PendingDecision};
 use super::facts::AppliedChange;
+use super::guard::Guard;
 use super::image::MetadataImage;
 use super::rebalance::ControllerTask;
+use super::records::MetadataRecord;
 use super::sessions::Sessions;
 use super::setup::ControllerSetup;
 use crate::handler::Handler;
@@ -44,6 +46,9 @@ pub struct Controller {
     pub(super) sessions: Sessions,
     pub(super) tasks: Timers<ControllerTask>,
     pub(super) pending: VecDeque<PendingDecision>,
+    pub(super) guard: Guard,
+    /// What a new cluster's log begins with, besides the features (`kafka-storage.sh format --add-scram`).
+    pub(crate) first_records: Arc<Vec<MetadataRecord>>,
 }
 
 impl Machine for Controller {
@@ -79,6 +84,7 @@ impl Machine for Controller {
             Input::Message(Message::Response { .. } | Message::Disconnected { .. } | Message::Unconnected { .. }) => {}
             Input::Command(_) => {}
         }
+        self.guard.amend_replies(cx);
     }
 
     fn next_deadline(&self) -> Option<Instant> {
@@ -104,11 +110,17 @@ impl Controller {
             sessions,
             tasks: Timers::default(),
             pending: VecDeque::new(),
+            guard: Guard::default(),
+            first_records: Arc::default(),
         }
     }
 
-    fn route(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+    pub(super) fn route(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         match request.responder() {
+            // Also for the quorum, which answers although this controller is not active.
+            Responder::Controller if matches!(request, Request::Envelope(_)) => {
+                dispatch!(Controller: request => self.handle(request, reply_to, cx))
+            }
             Responder::Controller if !self.is_active() => cx.reply(reply_to, request.refused(ErrorCode::NotController)),
             Responder::Controller => dispatch!(Controller: request => self.handle(request, reply_to, cx)),
             // Fetch: followers and brokers read the metadata log.

@@ -159,5 +159,15 @@ config! {
         "num.partitions" num_partitions: u32 = "1" | "1" in 1..=INT,
         /// How many replicas.
         "default.replication.factor" default_replication_factor: u32 = "1" | "1" in 1..=SHORT,
+        /// With any name, requests are judged by the ACLs, as `StandardAuthorizer` does. A scenario with `[[users]]` has it.
+        "authorizer.class.name" authorizer: String = "" | "",
+        /// The principals that may do everything, with semicolons between them: `User:alice;User:bob`.
+        "super.users" super_users: String = "" | "",
+        /// Whether everybody may use a resource that has no ACL at all.
+        "allow.everyone.if.no.acl.found" allow_everyone: bool = "false" | "false",
+        /// After how long a client has to show its password again on an open connection (KIP-368); 0: never.
+        "connections.max.reauth.ms" max_reauth: Duration = "0" | "0" in 0..=LONG,
+        /// How long a client waits to hear that its login has failed (KIP-306).
+        "connection.failed.authentication.delay.ms" failed_authentication_delay: Duration = "100" | "100" in 0..=INT,
     }
 }

@@ -8,6 +8,7 @@
 
 mod input;
 mod outbox;
+mod peer;
 mod service;
 
 use std::ops::Range;

@@ -3,10 +3,12 @@
 //! Called by: the Context, which fills it; the world, which empties it.
 
 use std::panic::Location;
+use std::sync::Arc;
 
 use crate::event::{Event, Purpose};
 use crate::ids::{CorrelationId, ProcessId, Step};
 use crate::protocol::{Request, Response};
+use crate::security::Peer;
 
 use super::{ReplyTo, ServiceReply};
 
@@ -26,6 +28,13 @@ pub enum Effect {
     Disconnect {
         /// The request.
         reply_to: ReplyTo,
+    },
+    /// A server closes the connection that a request came on, since the login of its client has failed.
+    RefuseLogin {
+        /// The request.
+        reply_to: ReplyTo,
+        /// The event of the refusal.
+        cause: Step,
     },
     /// A client of a service answers.
     HandOver(Box<ServiceReply>),
@@ -93,6 +102,8 @@ pub struct Outbox {
     pub is_dead: bool,
     /// The connections that the process has opened and that do not exist yet.
     pub connecting: Vec<(ProcessId, Purpose)>,
+    /// The client whose request the turn handles, in a cluster that knows its clients.
+    pub peer: Option<Arc<Peer>>,
 }
 
 impl Outbox {

@@ -193,6 +193,7 @@ fn has_rows(api: ApiKey) -> bool {
         ApiKey::Metadata
             | ApiKey::DescribeQuorum
             | ApiKey::DescribeConfigs
+            | ApiKey::DescribeAcls
             | ApiKey::DescribeGroups
             | ApiKey::ListGroups
             | ApiKey::ListOffsets

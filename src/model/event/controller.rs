@@ -4,10 +4,14 @@ use std::sync::Arc;
 
 use super::canonical::record_fields;
 use super::facts::facts;
+use super::security::shown;
 use super::text::{counted, optional};
 use super::{EventText, Mark};
 use crate::error::ErrorCode;
-use crate::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, PartitionEpoch, ProducerId, TopicId, TopicPartition};
+use crate::ids::{
+    BrokerEpoch, BrokerId, BrokerSet, Incarnation, LeaderEpoch, Offset, PartitionEpoch, ProducerId, TopicId, TopicPartition,
+};
+use crate::security::{Acl, ScramMechanism};
 
 facts! {
     /// What the controller decides.
@@ -97,6 +101,14 @@ facts! {
         /// This controller is no longer the active one and has dropped its uncommitted changes.
         [420] ControllerDeactivated { epoch: LeaderEpoch }
             Fault "is no longer the active controller ({epoch})"
+        /// An ACL was created or deleted. A broker acts on it when it has applied the metadata below `end`.
+        [421] AclChanged { acl: Arc<Acl>, is_created: bool, end: Offset }
+            Change "{verb} the ACL \"{acl}\"" (verb = if *is_created { "creates" } else { "deletes" })
+        /// A password of a user was set or deleted. Connections that exist stay as they are.
+        [422] PasswordChanged { user: Arc<String>, mechanism: ScramMechanism, is_set: bool, is_replaced: bool }
+            Change "{verb} the password of {user} for {mechanism}"
+            (verb = if !*is_set { "deletes" } else if *is_replaced { "changes" } else { "sets" }, user = shown(user))
+            beat(*is_replaced)
     }
 }
 

@@ -1,14 +1,17 @@
 //! Facts of the network: connections and messages.
 
 use std::fmt::{self, Formatter};
+use std::sync::Arc;
 
 use super::canonical::{Field, record_fields, tagged_enum, unknown};
 use super::facts::facts;
 use super::fault::FaultIndex;
+use super::security::{DenialFacts, invalidity, shown};
 use super::text::{NamedDisplay, TextContext, optional};
 use super::{ApiKey, Fact, Names, event_at};
 use crate::error::{ErrorCode, StorageError};
 use crate::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
+use crate::security::{Access, Identity};
 use crate::time::Duration;
 
 // Few of these are beats: what a message did, or the error it carried, is in the event of the process that handled it.
@@ -53,6 +56,22 @@ facts! {
         /// A fault refused the request sent at that step: its server answers with this error, and does not carry it out.
         [108] RequestRefused { sent: Step, from: ProcessId, code: ErrorCode, fault: FaultIndex }
             Refused "refuses {message} from {from}: {code} ({fault})" (message = message_sent_at(*sent, ctx))
+        /// A broker knows who the client of a connection is.
+        [109] ClientAuthenticated { client: ProcessId, connection: ConnectionNumber, identity: Arc<Identity>, access: Access }
+            Change "knows {client} as {identity}" beat(false)
+        /// A broker refused a password, and closes the connection. The client is not told whether its user is known.
+        [110] LoginRefused { client: ProcessId, identity: Arc<Identity>, is_known: bool, is_repeated: bool }
+            Refused "refuses the login of {client} as {identity}: {why}"
+            (why = if *is_known { "wrong password" } else { "it knows no password of this user" })
+            beat(!*is_repeated)
+        /// A server refused a request, or a part of it, for lack of a right.
+        [111] AccessDenied { client: ProcessId, denial: Arc<DenialFacts>, is_repeated: bool }
+            Refused "refuses {client}: {denial}" beat(!*is_repeated)
+        /// One end of a new connection refused the certificate of the other. By its own clock the certificate ended `off_ms` ago, or,
+        /// if that is negative, is still to begin.
+        [112] CertificateRefused { peer: ProcessId, holder: Arc<String>, off_ms: i64, is_repeated: bool }
+            Refused "refuses the certificate of {holder}: by its clock {why}" (holder = shown(holder), why = invalidity(*off_ms))
+            beat(!*is_repeated)
     }
 }
 
@@ -256,9 +275,11 @@ pub enum CloseReason {
     Reset,
     /// The server did not answer within `socket.connection.setup.timeout.ms`.
     SetupTimedOut,
+    /// A certificate or a password was refused.
+    Refused,
 }
 
-tagged_enum!(CloseReason { 0 ByClient "closes", 1 Reset "loses", 2 SetupTimedOut "gives up" });
+tagged_enum!(CloseReason { 0 ByClient "closes", 1 Reset "loses", 2 SetupTimedOut "gives up", 3 Refused "fails to authenticate" });
 
 /// Why a message was lost, or waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -62,6 +62,10 @@ facts! {
         /// A process got a request to shut down (SIGTERM).
         [715] ShutdownRequested {}
             Change "receives SIGTERM"
+        /// The certificate of a server or a user has reached its end. Connections that exist are not concerned.
+        [716] CertificateExpired { holder: Arc<String> } Clock "the certificate of {holder} expires"
+        /// A server or a user has a new certificate, which is valid from now on.
+        [717] CertificateRenewed { holder: Arc<String> } Back "{holder} has a new certificate"
     }
 }
 

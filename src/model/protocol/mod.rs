@@ -18,6 +18,7 @@ mod produce;
 mod producer_id;
 mod quorum;
 mod refusal;
+mod security;
 mod transaction;
 
 use crate::error::{ErrorCode, StorageError};
@@ -63,6 +64,10 @@ pub use quorum::{
     UpdateRaftVoterResponse, VoteRequest, VoteResponse, VoterChangeResponse,
 };
 pub use refusal::Refusable;
+pub use security::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, CreateAclsRequest, CreateAclsResponse, CredentialChange,
+    DeleteAclsRequest, DeleteAclsResponse, DescribeAclsRequest, DescribeAclsResponse, EnvelopeRequest, EnvelopeResponse,
+};
 pub use transaction::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     DescribeProducersRequest, DescribeProducersResponse, DescribeTransactionsRequest, DescribeTransactionsResponse,
@@ -233,6 +238,7 @@ apis! { $
         28 TxnOffsetCommit "txn-offset-commit" "commit offsets with transaction": TxnOffsetCommitRequest => TxnOffsetCommitResponse,
         /// The producers of a partition, with their open transactions (KIP-664).
         61 DescribeProducers "describe-producers" "describe producers": DescribeProducersRequest => DescribeProducersResponse,
+        29 DescribeAcls "describe-acls" "describe ACLs": DescribeAclsRequest => DescribeAclsResponse,
     }
     Controller {
         19 CreateTopics "create-topics" "create topics": CreateTopicsRequest => CreateTopicsResponse,
@@ -247,6 +253,11 @@ apis! { $
         62 BrokerRegistration "broker-registration" "registration": BrokerRegistrationRequest => BrokerRegistrationResponse,
         63 BrokerHeartbeat "broker-heartbeat" "heartbeat": BrokerHeartbeatRequest => BrokerHeartbeatResponse,
         67 AllocateProducerIds "allocate-producer-ids" "allocate producer ids": AllocateProducerIdsRequest => AllocateProducerIdsResponse,
+        30 CreateAcls "create-acls" "create ACLs": CreateAclsRequest => CreateAclsResponse,
+        31 DeleteAcls "delete-acls" "delete ACLs": DeleteAclsRequest => DeleteAclsResponse,
+        51 AlterUserScramCredentials "alter-user-scram-credentials" "alter passwords": AlterUserScramCredentialsRequest => AlterUserScramCredentialsResponse,
+        /// What a broker forwards for a client that has a principal.
+        58 Envelope "envelope" "envelope": EnvelopeRequest => EnvelopeResponse,
     }
     Quorum {
         /// Also pre-votes (KIP-996).

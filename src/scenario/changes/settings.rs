@@ -77,6 +77,8 @@ pub(in crate::scenario) struct Settings<'a> {
 enum SettingPart {
     Variant,
     Config(Owner, String),
+    /// `user` or `certificate`, and which one.
+    Security(&'static str, String),
 }
 
 impl<'a> Settings<'a> {
@@ -86,7 +88,7 @@ impl<'a> Settings<'a> {
         let named = owners.map(|(owner, list, key)| (owner, names(root, list, key)));
         let mut all = Vec::new();
         for given in given {
-            all.push(part_of(given, &named)?);
+            all.push(security_part_of(given, root).unwrap_or_else(|| part_of(given, &named))?);
         }
         Ok(Self { all })
     }
@@ -98,6 +100,12 @@ impl<'a> Settings<'a> {
     /// The settings of one configuration; `name` is empty for that of the servers.
     pub(in crate::scenario) fn of(&self, owner: Owner, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Config(owner, name.to_owned());
+        self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
+    }
+
+    /// The settings of one `user` or `certificate`.
+    pub(in crate::scenario) fn of_security(&self, word: &'static str, name: &str) -> Vec<Given<'a>> {
+        let part = SettingPart::Security(word, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
     }
 
@@ -121,6 +129,20 @@ fn names(root: &ReadTable<'_>, list: &str, key: &str) -> Vec<String> {
         names.push(name.to_owned());
     }
     names
+}
+
+/// `user.NAME.KEY` or `certificate.OF.KEY`; `None` for other settings.
+fn security_part_of<'a>(given: &Given<'a>, root: &ReadTable<'a>) -> Option<Read<(SettingPart, Given<'a>)>> {
+    let (word, rest) = given.key.split_once('.')?;
+    let (word, list, key) =
+        [("user", "users", "name"), ("certificate", "certificates", "of")].into_iter().find(|part| part.0 == word)?;
+    let (name, inner) = rest.rsplit_once('.').unwrap_or((rest, ""));
+    let known = names(root, list, key);
+    if known.iter().any(|known| known == name) {
+        return Some(Ok((SettingPart::Security(word, name.to_owned()), given.named(inner))));
+    }
+    let help = nearest(name, known.iter().map(String::as_str)).map(|near| format!("did you mean `{near}`?"));
+    Some(Err(given.bad_key(format!("[[{list}]] has no `{name}`")).help(help.unwrap_or_else(|| format!("write {word}.NAME.KEY")))))
 }
 
 fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(SettingPart, Given<'a>)> {

@@ -1,6 +1,7 @@
 //! The tables of clients: `[[producers]]`, `[[consumers]]` and `[[services]]`.
 
 use crate::config::Owner;
+use crate::scenario::format::security_tables::CLIENT_USER;
 use crate::scenario::format::shape::{Shape, TableSpec, may, must};
 use crate::scenario::format::tables::{NAME, PARTITIONS_MAX};
 use crate::scenario::reader::applications::{COMMITS, PROMISES};
@@ -22,6 +23,7 @@ pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
         must("topic", Shape::Text, "A topic or one of its partitions: orders-0."),
         may("start", Shape::Time, "The time of the start. Default: 0s."),
         may("number", NUMBER, NUMBER_DOC),
+        CLIENT_USER,
         may("config", Shape::Config(Owner::Producer), "Kafka's keys for this producer."),
         may("send", Shape::Tables(&SEND), "Single records."),
         may("load", Shape::Table(&LOAD), "Generated records."),
@@ -122,6 +124,7 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
         must("id", NAME, "The name."),
         may("count", Shape::Whole(1, COUNT_MAX), "The number of consumers: c1-1, c1-2 and so on. Default: one with the name `id`."),
         may("number", NUMBER, NUMBER_DOC),
+        CLIENT_USER,
         may("group", Shape::Text, "The group (`group.id`)."),
         may("instance", Shape::Text, "The static name (`group.instance.id`). With `count`, each consumer adds its number."),
         may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the group."),
@@ -146,6 +149,7 @@ pub(in crate::scenario) const SERVICE: TableSpec = TableSpec {
     doc: "A program of your own. A test in Rust runs it in this cluster, see `tribunal::service`; without one the process does nothing.",
     keys: &[
         must("id", NAME, "The name. Faults strike it as any process."),
+        CLIENT_USER,
         may("start", Shape::Time, "The time of the start. Default: 0s."),
     ],
 };

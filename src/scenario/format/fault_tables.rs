@@ -36,7 +36,22 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("clock-drift", Shape::Table(&DRIFT), "Changes the rate of a process's clocks."),
         may("disk", Shape::Table(&DISK_FAULT), "Makes disks fail."),
         may("lose-file", Shape::Table(&LOSE_FILE), "Removes files from the disk of a server that is down."),
-        may("heal-after", Shape::Time, "When a cut, loss, delay, duplication, drift, disk fault or one of answers ends."),
+        may("revoke", Shape::Text, "Takes a right of [[users]] away: \"shop write topic orders\". At the end it is given back."),
+        may(
+            "change-password",
+            Shape::Text,
+            "Changes the password of this user in the cluster. At the end its clients get the new one.",
+        ),
+        may(
+            "renew-certificate",
+            Shape::Text,
+            "Gives new certificates, valid from now on, to those that `of` of [[certificates]] can name.",
+        ),
+        may(
+            "heal-after",
+            Shape::Time,
+            "When a cut, loss, delay, duplication, drift, or a fault of disks, answers, rights or passwords ends.",
+        ),
         may("heal", Shape::Words(&["never"]), "The fault or the pause never ends."),
     ],
 };

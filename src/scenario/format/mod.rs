@@ -6,5 +6,6 @@ pub(super) mod document;
 pub(super) mod fault_tables;
 pub(super) mod limits;
 pub(super) mod schema;
+pub(super) mod security_tables;
 pub(super) mod shape;
 pub(super) mod tables;

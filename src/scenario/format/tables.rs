@@ -4,6 +4,7 @@ use crate::config::{Owner, Release, Variants};
 use crate::ids::BrokerSet;
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
+use crate::scenario::format::security_tables::{CERTIFICATE, USER};
 use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 use crate::scenario::reader::expect::CHECKS;
 use crate::scenario::reader::guide::GUIDE;
@@ -68,6 +69,8 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
         may("network", Shape::Table(&NETWORK), "The latency of messages."),
         may("disk", Shape::Table(&DISK), "The latency of disk calls."),
         may("topics", Shape::Tables(&TOPIC), "The topics that are created at the start."),
+        may("users", Shape::Tables(&USER), "Users and their rights."),
+        may("certificates", Shape::Tables(&CERTIFICATE), "When certificates are valid."),
         may("producers", Shape::Tables(&PRODUCER), "Producers and their records."),
         may("consumers", Shape::Tables(&CONSUMER), "Consumers and their applications."),
         may("services", Shape::Tables(&SERVICE), "Programs of your own."),

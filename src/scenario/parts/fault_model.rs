@@ -5,6 +5,7 @@ use crate::event::{ApiKey, CrashKind, DiskFault, GroupState};
 use crate::files::FileName;
 use crate::ids::{BrokerId, BrokerSet, LogDirectory, PartitionIndex, ProcessId};
 use crate::scenario::parts::answer_model::AnswerSpec;
+use crate::scenario::parts::security_model::SecurityFault;
 use crate::time::{Duration, Instant};
 
 /// A scripted fault.
@@ -180,6 +181,15 @@ pub enum FaultAction {
     },
     /// Harms the answers that clients get.
     Answer(AnswerSpec),
+    /// Takes a right away, changes a password, or renews certificates.
+    Security(SecurityFault),
+}
+
+impl FaultAction {
+    #[must_use]
+    pub fn is_of_security(&self) -> bool {
+        matches!(self, Self::Security(_))
+    }
 }
 
 /// One kind of message.

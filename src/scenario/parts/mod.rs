@@ -6,4 +6,5 @@ pub(super) mod guide_model;
 pub(super) mod losses;
 pub(super) mod model;
 pub(super) mod promises;
+pub(super) mod security_model;
 pub(super) mod trigger_match;

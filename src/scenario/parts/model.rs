@@ -14,6 +14,7 @@ use crate::protocol::NewTopic;
 use crate::replica::Rules;
 use crate::scenario::parts::fault_model::{Chaos, FaultSpec};
 use crate::scenario::parts::guide_model::MomentSpec;
+use crate::scenario::parts::security_model::Security;
 use crate::time::{Duration, Instant};
 
 /// All that a run needs, except for its seed.
@@ -59,6 +60,8 @@ pub struct Scenario {
     pub consumers: Vec<ConsumerSpec>,
     /// Programs of the user's, in file order.
     pub services: Vec<ServiceSpec>,
+    /// Users, rights and certificates.
+    pub security: Security,
     /// Clocks that are wrong from the start.
     pub clocks: Vec<ClockSpec>,
     /// The scripted faults, in file order.

@@ -33,10 +33,11 @@ pub(in crate::scenario) const FORMS: &str = "`create-topic NAME partitions=2 rep
     `delete-records NAME-0 to 50`, `describe-quorum`, `list-topics`, `list-offsets NAME` or `NAME 1s`, `list-groups`, `group-offsets g1`, `describe-group g1`, `delete-group g1`, \
     `delete-offsets g1 NAME` or `NAME-0`, `reset-offsets g1 NAME to-earliest`, `to-latest`, `to-offset 5` or `to-timestamp 1s`, \
     `list-transactions`, `describe-transaction t1`, `terminate-transaction t1`, `describe-producers NAME-0` or `NAME-0 b2`, \
-    `abort-transaction NAME-0 producer=7 epoch=3 coordinator-epoch=0`.";
+    `abort-transaction NAME-0 producer=7 epoch=3 coordinator-epoch=0`, \
+    `allow USER write topic NAME`, `deny …`, `remove-allow …`, `remove-deny …`, `list-acls`, `delete-password USER`.";
 
 /// Each command with an example.
-const COMMANDS: [(&str, &str); 29] = [
+const COMMANDS: [(&str, &str); 35] = [
     ("create-topic", "create-topic orders partitions=2 replication-factor=3"),
     ("describe-topic", "describe-topic orders"),
     ("delete-topic", "delete-topic orders"),
@@ -66,6 +67,12 @@ const COMMANDS: [(&str, &str); 29] = [
     ("terminate-transaction", "terminate-transaction t1"),
     ("describe-producers", "describe-producers orders-0"),
     ("abort-transaction", "abort-transaction orders-0 producer=7 epoch=3 coordinator-epoch=0"),
+    ("allow", "allow shop write topic orders"),
+    ("deny", "deny shop read topic pay*"),
+    ("remove-allow", "remove-allow shop write topic orders"),
+    ("remove-deny", "remove-deny shop read topic pay*"),
+    ("list-acls", "list-acls"),
+    ("delete-password", "delete-password shop"),
 ];
 
 /// Reads `[[admin]]`. `end` is the end of the run.
@@ -148,6 +155,9 @@ pub(in crate::scenario) fn without_effect(commands: &[(Instant, Command)]) -> Ve
 impl<'a> CommandReader<'_, 'a> {
     fn read(&self) -> Read<Command> {
         let words: Vec<&str> = self.item.text()?.split_whitespace().collect();
+        if let Some(request) = super::security::admin_request(self.item, &words)? {
+            return Ok(Command::Ask(request));
+        }
         let request: Request = match words[..] {
             ["create-topic", name, ref rest @ ..] => {
                 let name = topic_name(self.item, name)?;

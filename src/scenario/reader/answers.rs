@@ -16,7 +16,7 @@ pub(in crate::scenario) const FORM: &str = "Harms the answers of brokers to clie
 
 /// The APIs whose answers can be harmed, as Kafka writes and numbers them: all that clients outside may call, except for ApiVersions,
 /// without which they cannot begin.
-pub const ANSWERED_APIS: [(&str, u8); 49] = [
+pub const ANSWERED_APIS: [(&str, u8); 52] = [
     ("Produce", 0),
     ("Fetch", 1),
     ("ListOffsets", 2),
@@ -54,6 +54,9 @@ pub const ANSWERED_APIS: [(&str, u8); 49] = [
     ("AlterPartitionReassignments", 45),
     ("ListPartitionReassignments", 46),
     ("OffsetDelete", 47),
+    ("DescribeClientQuotas", 48),
+    ("DescribeUserScramCredentials", 50),
+    ("AlterUserScramCredentials", 51),
     ("DescribeQuorum", 55),
     ("UpdateFeatures", 57),
     ("DescribeCluster", 60),

@@ -25,7 +25,8 @@ use crate::scenario::reader::client_names::number_of;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::{Instant, Timestamp};
 
-const SETTABLE: Settable = Settable { word: "producer", spec: &PRODUCER, own: &["start"], within: Some("load"), kafkas: &[] };
+const SETTABLE: Settable =
+    Settable { word: "producer", spec: &PRODUCER, own: &["start", "user"], within: Some("load"), kafkas: &[] };
 
 /// The reader of all clients.
 pub(in crate::scenario) struct Clients<'r, 'a> {
@@ -57,6 +58,8 @@ impl Clients<'_, '_> {
         let process = number_of(table)?.unwrap_or(named);
         let SortedSettings { own, within: of_load, kafkas } = SETTABLE.sort(self.settings.of(Owner::Producer, &name))?;
         let config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas)?;
+        // `security` reads it. Reading the key marks it as used, see `ReadTable::close`.
+        table.get("user");
         let item = table.need("topic");
         let (topic, partition) = scope.topic_or_partition(&item)?;
         let mut sends = Vec::new();

@@ -20,7 +20,7 @@ use crate::time::{Duration, Instant};
 const SETTABLE: Settable = Settable {
     word: "consumer",
     spec: &CONSUMER,
-    own: &["start", "start-every", "stop", "from"],
+    own: &["start", "start-every", "stop", "from", "user"],
     within: Some("processing"),
     kafkas: &[("group", "group.id"), ("instance", "group.instance.id")],
 };
@@ -56,6 +56,8 @@ impl Clients<'_, '_> {
         let (mut config, says_auto_commit) = self.consumer_config(table, member, kafkas)?;
         let writes = |table: Option<&ReadTable<'_>>, settings: Vec<Given<'_>>| self.writes(table, settings, scope, &member.name);
         let (application, promise) = application(&member.name, table, &of_application, &mut config, says_auto_commit, writes)?;
+        // `security` reads it. Reading the key marks it as used, see `ReadTable::close`.
+        table.get("user");
         let reads = Reads::read(table, scope)?;
         let group = config.group_id.clone();
         // `KafkaConsumer.subscribe` throws an InvalidGroupIdException without `group.id` (KIP-289).

@@ -19,7 +19,7 @@ use crate::scenario::reader::trigger::trigger;
 use crate::time::{Duration, Instant};
 
 /// The actions, each with the key that ends it.
-const ACTIONS: [(&str, Ending); 16] = [
+const ACTIONS: [(&str, Ending); 19] = [
     ("crash", Ending::Restart),
     ("power-off", Ending::Restart),
     ("replace-disk", Ending::Restart),
@@ -36,6 +36,9 @@ const ACTIONS: [(&str, Ending); 16] = [
     ("clock-drift", Ending::Heal),
     ("disk", Ending::Heal),
     ("lose-file", Ending::None),
+    ("revoke", Ending::Heal),
+    ("change-password", Ending::Heal),
+    ("renew-certificate", Ending::None),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -173,6 +176,7 @@ fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> R
         "clock-jump" => clock_jump(item, scope)?,
         "clock-drift" => clock_drift(item, scope)?,
         "disk" => disk(item, scope)?,
+        "revoke" | "change-password" | "renew-certificate" => super::security::fault(item, scope)?,
         _ => lose_file(item, scope)?,
     })
 }

@@ -20,6 +20,7 @@ pub(super) mod messages;
 pub(super) mod pins;
 pub(super) mod read;
 pub(super) mod scope;
+pub(super) mod security;
 pub(super) mod services;
 pub(super) mod swarm;
 pub(super) mod target;

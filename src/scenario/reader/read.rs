@@ -24,6 +24,7 @@ use crate::scenario::reader::faults::faults;
 use crate::scenario::reader::guide::{guide, settings_to_try};
 use crate::scenario::reader::pins::choices;
 use crate::scenario::reader::scope::{NamesInScope, all_topics};
+use crate::scenario::reader::security::{security, users};
 use crate::scenario::reader::services::services;
 use crate::scenario::reader::timing::{clocks, disk, network};
 use crate::scenario::reader::topics::{auto_created, topics};
@@ -187,6 +188,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
     let duration = duration(root)?;
     let end = Instant::ZERO.plus(duration);
     let (mut cluster, mut no_effect) = cluster(root, profile, settings)?;
+    let users = users(root, settings, &mut cluster.config)?;
     let topics = topics(root, &cluster, settings, &mut no_effect)?;
     let clients = ClientNames::read(root, settings)?;
     let admin_setup = admin_setup(&clients, profile, cluster.brokers);
@@ -204,6 +206,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         ),
         clients,
         has_applications: has_applications(root),
+        users,
         end,
     };
     no_effect.extend(without_effect(&admin_commands));
@@ -240,6 +243,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         producers,
         consumers,
         services,
+        security: security(root, &scope, settings)?,
         clocks: clocks(root, &scope)?,
         faults: faults(root, &scope)?,
         chaos,

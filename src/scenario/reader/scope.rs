@@ -6,6 +6,7 @@ use crate::ids::{BrokerId, PartitionIndex, ProcessId};
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::Scenario;
+use crate::scenario::parts::security_model::UserSpec;
 use crate::scenario::reader::admin::topic_sizes;
 use crate::scenario::reader::client_names::ClientNames;
 use crate::scenario::reader::topics::auto_created_partitions;
@@ -24,6 +25,7 @@ pub(in crate::scenario) struct NamesInScope {
     pub topics: Vec<(String, u32)>,
     /// Programs outside are clients too, whose groups no text names: in a session with applications, and in a scenario for one.
     pub has_applications: bool,
+    pub users: Vec<UserSpec>,
     /// The end of the run.
     pub end: Instant,
 }
@@ -54,6 +56,7 @@ impl NamesInScope {
             ),
             clients,
             has_applications: !scenario.services.is_empty() || (scenario.producers.is_empty() && scenario.consumers.is_empty()),
+            users: scenario.security.users.clone(),
             end: Instant::ZERO.plus(scenario.duration),
         }
     }

@@ -15,6 +15,8 @@ pub(in crate::scenario) fn services(root: &ReadTable<'_>, scope: &NamesInScope, 
         let name = table.need("id").text()?.to_owned();
         let process = scope.process_named(&name).expect("the scope has every client");
         let start = table.or("start", Instant::ZERO, |item| scope.moment(item))?;
+        // `security` reads it. Reading the key marks it as used, see `ReadTable::close`.
+        table.get("user");
         table.close();
         let setup = ServiceSetup { process, name, bootstrap: scope.broker_ids(), variants };
         all.push(ServiceSpec { setup, start });

@@ -35,7 +35,7 @@ pub(super) fn describe(setup: &Setup, kind: ChaosKind, action: &FaultAction) -> 
         FaultAction::Jitter { from, to, most, .. } => format!("{name} up to {most} {} -> {}", names(from), names(to)),
         FaultAction::Flap { from, to, every, .. } => format!("{name} every {every} {} | {}", names(from), names(to)),
         // No kind of random fault harms answers.
-        FaultAction::Answer(_) => name.to_string(),
+        FaultAction::Answer(_) | FaultAction::Security(_) => name.to_string(),
         FaultAction::ClockJump { target, by_us } => {
             format!("{name} {} by {}ms", names(std::slice::from_ref(target)), by_us / 1_000)
         }

@@ -47,6 +47,8 @@ pub(super) enum FaultTask {
     Connect(ConnectionNumber),
     /// Sends an answer that a fault has held back.
     Answer(ConnectionNumber),
+    /// The certificate with this number in the scenario reaches its end.
+    Expire(u32),
 }
 
 impl FaultTask {
@@ -58,6 +60,7 @@ impl FaultTask {
                 u64::from(fault.0) * 2 + 1
             }
             Self::Draw => u64::MAX,
+            Self::Expire(number) => (1 << 40) + u64::from(number),
             Self::Retransmit(connection, way) => (2 << 32) + u64::from(connection.0) * 2 + way as u64,
             Self::Connect(connection) => (1 << 32) + u64::from(connection.0),
             Self::Answer(connection) => (1 << 36) + u64::from(connection.0),

@@ -55,6 +55,7 @@ impl World {
             FaultTask::Restart(fault, index) => self.restart_after_shutdown(fault, index),
             FaultTask::Flap(fault) => self.flap(fault),
             FaultTask::ContinueRolling(fault) => self.continue_rolling_restart(fault, Trail::NONE),
+            FaultTask::Expire(number) => self.expire_certificate(number),
             FaultTask::Draw => self.draw_fault(),
             FaultTask::Retransmit(connection, way) => self.retransmit(connection, way),
             FaultTask::Connect(connection) => self.connect_again(connection),
@@ -83,6 +84,7 @@ impl World {
                 record.rolling = RollingRestart::new(targets, *between);
                 return self.continue_rolling_restart(fault, trail);
             }
+            FaultAction::Security(action) => self.begin_security_fault(fault, action, trail),
             FaultAction::Order(command) => self.give_order(fault, command.clone()),
             FaultAction::Answer(answer) => self.network.answers.begin(fault, answer),
             action => targets.into_iter().for_each(|index| self.strike_process(fault, index, action, trail)),
@@ -118,7 +120,7 @@ impl World {
                 self.begin_disk_fault(fault, index, spec);
             }
             FaultAction::LoseFile { file, .. } => self.lose_files(fault, index, file, trail),
-            FaultAction::RollingRestart { .. } | FaultAction::Order(_) | FaultAction::Answer(_) => {}
+            FaultAction::RollingRestart { .. } | FaultAction::Order(_) | FaultAction::Answer(_) | FaultAction::Security(_) => {}
             // These strike links.
             FaultAction::Cut { .. }
             | FaultAction::Flap { .. }
@@ -182,6 +184,9 @@ impl World {
             }
         }
         self.end_link_fault(fault, trail);
+        if let FaultAction::Security(action) = &spec.action {
+            self.end_security_fault(fault, action);
+        }
         if let FaultAction::Answer(_) = &spec.action {
             self.network.answers.end(fault);
         }

@@ -22,7 +22,7 @@ impl Targets<'_> {
     pub(crate) fn has_no_target(&self, action: &FaultAction) -> bool {
         let is_for_links = self.link_fault(FaultIndex(0), action).is_some();
         !is_for_links
-            && !matches!(action, FaultAction::Order(_) | FaultAction::Answer(_))
+            && !matches!(action, FaultAction::Order(_) | FaultAction::Answer(_) | FaultAction::Security(_))
             && self.resolve_all(action.victims()).is_empty()
     }
 
@@ -135,6 +135,7 @@ impl FaultAction {
             | Self::Jitter { .. }
             | Self::Duplicate { .. }
             | Self::Order(_)
+            | Self::Security(_)
             | Self::Answer(_) => &[],
         }
     }

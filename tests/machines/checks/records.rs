@@ -46,6 +46,8 @@ const TESTED_ELSEWHERE: &[&str] = &[
     "stable-offset-advances",
     "exactly-once",
     "fenced-for-a-reason",
+    "no-read-without-right",
+    "refused-write-not-stored",
     "healthy",
 ];
 

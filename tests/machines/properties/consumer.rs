@@ -272,7 +272,7 @@ impl World {
                     self.waiting.push(Waiting { to, correlation, request });
                 }
                 Effect::Close { server, .. } => self.waiting.retain(|waiting| ProcessId::Broker(waiting.to) != server),
-                Effect::Disconnect { .. } => unreachable!("clients have no clients"),
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => unreachable!("clients have no clients"),
                 Effect::Halt { why } => unreachable!("{why}"),
                 Effect::Exit => unreachable!("clients are not asked to shut down"),
                 Effect::HandOver(_) => unreachable!("no service is tested here"),

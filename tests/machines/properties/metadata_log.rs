@@ -116,7 +116,7 @@ impl Cluster {
                     }
                 }
                 Effect::Close { .. } => self.reconnect(which),
-                Effect::Disconnect { .. } => panic!("the quorum answers every request"),
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => panic!("the quorum answers every request"),
                 Effect::Halt { why } => panic!("{why}"),
                 Effect::Exit => panic!("no test asks for it"),
                 Effect::HandOver(_) => unreachable!("a server is no service"),
@@ -274,7 +274,12 @@ fn answer(server: &mut Server<Observer>, correlation: u32, item: FetchedPartitio
             Payload::Request { request: Request::Fetch(request), .. } => request.partitions.first().map(|item| item.fetch_offset),
             _ => None,
         },
-        Effect::Close { .. } | Effect::Disconnect { .. } | Effect::Halt { .. } | Effect::HandOver(_) | Effect::Exit => None,
+        Effect::Close { .. }
+        | Effect::Disconnect { .. }
+        | Effect::RefuseLogin { .. }
+        | Effect::Halt { .. }
+        | Effect::HandOver(_)
+        | Effect::Exit => None,
     })
 }
 
@@ -347,7 +352,7 @@ fn requested(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> 
             Payload::Request { correlation, request, .. } => Some((correlation, request)),
             Payload::Response { .. } => None,
         },
-        Effect::Close { .. } | Effect::Disconnect { .. } | Effect::HandOver(_) | Effect::Exit => None,
+        Effect::Close { .. } | Effect::Disconnect { .. } | Effect::RefuseLogin { .. } | Effect::HandOver(_) | Effect::Exit => None,
         Effect::Halt { why } => panic!("{why}"),
     })
 }

@@ -254,7 +254,7 @@ impl World {
                     }
                 }
                 Effect::Close { server, .. } => self.close(server),
-                Effect::Disconnect { .. } => unreachable!("clients have no clients"),
+                Effect::Disconnect { .. } | Effect::RefuseLogin { .. } => unreachable!("clients have no clients"),
                 Effect::Halt { why } => unreachable!("{why}"),
                 Effect::Exit => unreachable!("clients are not asked to shut down"),
                 Effect::HandOver(_) => unreachable!("no service is tested here"),

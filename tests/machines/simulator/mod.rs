@@ -73,6 +73,7 @@ pub(super) fn scenario() -> Scenario {
         },
         variants: Variants::default(),
         functions: Functions::default(),
+        security: tribunal::scenario::Security::default(),
         network: NetworkSpec { latency: millisecond, between: Vec::new() },
         disk: DiskSpec { write: cheap, read: cheap, sync: cheap },
         topics: Vec::new(),

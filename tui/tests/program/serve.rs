@@ -37,7 +37,8 @@ impl Served {
             .spawn()
             .expect("the binary was built");
         let mut output = BufReader::new(child.stdout.take().expect("its output is a pipe"));
-        let ready = next_line(&mut output);
+        let ready =
+            std::iter::repeat_with(|| next_line(&mut output)).find(|line| !line.starts_with("security: ")).unwrap_or_default();
         let addresses = ready.strip_prefix("ready: bootstrap.servers=").expect("it says where it listens");
         Self { addresses: addresses.split(',').map(str::to_owned).collect(), child, output }
     }
@@ -401,4 +402,35 @@ fn keys_of_a_scenario_without_an_effect_are_named() {
     std::fs::remove_file(&file).expect("it is there");
     let warnings: Vec<&String> = lines.iter().filter(|line| line.starts_with("warning:")).collect();
     assert_eq!(warnings, ["warning: this key of Kafka has no effect here: num.io.threads"], "{lines:?}");
+}
+
+/// Logs in with PLAIN. Returns the error code.
+fn log_in(client: &mut Client, user: &str, password: &str) -> i16 {
+    use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+    use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+    let greeting = SaslHandshakeRequest { mechanism: "PLAIN".to_owned(), ..Default::default() };
+    assert_eq!(client.ask::<SaslHandshakeResponse>(17, 1, i16::MAX, &greeting).expect("it answers").error_code, 0);
+    let login = SaslAuthenticateRequest { auth_bytes: format!("\0{user}\0{password}").into(), ..Default::default() };
+    client.ask::<SaslAuthenticateResponse>(36, 2, 2, &login).expect("it answers").error_code
+}
+
+#[test]
+fn only_a_user_with_its_password_is_served_and_the_session_has_no_password() {
+    let folder = tempfile::tempdir().expect("there is room");
+    let [files, session] = ["files", "session"].map(|name| folder.path().join(name).to_string_lossy().into_owned());
+    let mut served = Served::start_with(&["--passwords", &files, "--user", "shop", "--session", &session]);
+    let password = std::fs::read_to_string(format!("{files}/shop.password")).expect("it has made one");
+    assert!(served.connect(0).ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default()).is_none(), "nobody has logged in");
+    for (user, password) in [("shop", "wrong"), ("shop", ""), ("admin", &password)] {
+        assert_eq!(log_in(&mut served.connect(0), user, password), 58, "SASL_AUTHENTICATION_FAILED");
+    }
+    let mut client = served.connect(0);
+    assert_eq!(log_in(&mut client, "shop", &password), 0);
+    client.leader("orders");
+    served.command("quit");
+    assert!(served.child.wait().expect("it ends").success());
+    let saved = std::fs::read(&session).expect("it has saved the session");
+    assert!(!saved.windows(password.len()).any(|bytes| bytes == password.as_bytes()));
+    let replayed = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["replay", &session]).output().expect("it runs");
+    assert!(replayed.status.success(), "{replayed:?}");
 }

@@ -206,7 +206,12 @@ impl KafkaConsumer {
         if code != ErrorCode::UnknownLeaderEpoch {
             assigned.preferred = None;
         }
-        if !code.is_retriable() && code != ErrorCode::UnknownServerError {
+        // Each poll throws while the right is missing, and the position stays: reading goes on when the right is back.
+        if code == ErrorCode::TopicAuthorizationFailed {
+            if assigned.refusals == 0 {
+                assigned.report(code, cx);
+            }
+        } else if !code.is_retriable() && code != ErrorCode::UnknownServerError {
             let offset = assigned.offset();
             assigned.become_stopped(offset, code, cx);
             return;

@@ -6,6 +6,7 @@ use super::super::backoff::Reason;
 use super::super::batch::BatchKey;
 use super::super::connection::ClientTimer;
 use super::super::queue_id::QueueId;
+use super::outcome::RetryRefusal;
 use super::{ProducerRequest, Sender, SentBatch};
 use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
@@ -66,6 +67,11 @@ impl Sender {
                 self.update_all_readiness(cx);
             }
             _ => {
+                // It may write no topic at all (KIP-679). It asks again, but the records that wait are not kept for that.
+                if let Err(code @ ErrorCode::ClusterAuthorizationFailed) = response.result {
+                    self.accumulator.unsent().into_iter().for_each(|key| self.give_up(key, code, RetryRefusal::Exhausted, cx));
+                    self.update_all_readiness(cx);
+                }
                 self.id_request = ProducerIdRequest::BackingOff;
                 let wait = self.backoff.after(1, Reason::ProducerId, cx);
                 self.timers.set(ClientTimer::ProducerId, cx.mono().plus(wait), cx.trail());

@@ -15,7 +15,8 @@ use crate::controller::records::{
 };
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition};
-use tribunal_model::protocol::ConfigResource;
+use tribunal_model::protocol::{ConfigResource, CredentialChange};
+use tribunal_model::security::Acl;
 
 /// What a record changed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +55,17 @@ pub enum Change {
         /// The first id of the next block.
         next: ProducerId,
     },
+    /// An ACL was created or deleted by the record below `end`.
+    AclChanged {
+        acl: Arc<Acl>,
+        is_created: bool,
+        end: Offset,
+    },
+    /// A password was set or deleted; `is_replaced`: there was one before.
+    CredentialChanged {
+        change: CredentialChange,
+        is_replaced: bool,
+    },
     /// Nothing that a server has to react to.
     Nothing,
 }
@@ -90,6 +102,23 @@ impl MetadataImage {
                 assert!(*next >= self.next_producer_id, "a producer id is given once");
                 self.next_producer_id = *next;
                 Change::ProducerIdsAllocated { broker: *broker, next: *next }
+            }
+            MetadataRecord::Acl(acl, is_created) => {
+                let acls = Arc::make_mut(&mut self.acls);
+                let is_changed = if *is_created { acls.insert(Acl::clone(acl)) } else { acls.remove(acl.as_ref()) };
+                if is_changed {
+                    Change::AclChanged { acl: Arc::clone(acl), is_created: *is_created, end: self.end }
+                } else {
+                    Change::Nothing
+                }
+            }
+            MetadataRecord::Credential(change) => {
+                let (all, key) = (Arc::make_mut(&mut self.credentials), (change.user.clone(), change.mechanism));
+                let before = match change.credential {
+                    Some(credential) => all.insert(key, credential),
+                    None => all.remove(&key),
+                };
+                Change::CredentialChanged { change: change.clone(), is_replaced: before.is_some() }
             }
             MetadataRecord::NoOp => Change::Nothing,
             // Only in snapshots, after the topics: these may have raised it already.

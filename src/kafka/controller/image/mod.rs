@@ -13,7 +13,7 @@
 //! Called by: [`super::Controller`] when it writes a record or a record is committed, the brokers when one is committed.
 //! Source: KIP-631.
 //!
-//! Not modelled: ACLs, quotas, client configurations, delegation tokens, controller registrations.
+//! Not modelled: quotas, client configurations, delegation tokens, controller registrations.
 //!
 //! Tests: situations in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum` (snapshots); laws in
 //! `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.
@@ -32,6 +32,7 @@ use tribunal_model::ids::{
     BrokerEpoch, BrokerId, BrokerSet, Incarnation, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition,
 };
 use tribunal_model::protocol::ConfigResource;
+use tribunal_model::security::{Acls, Credential, ScramMechanism};
 
 pub use apply::Change;
 pub(super) use configs::set_topic_default;
@@ -51,6 +52,8 @@ pub struct MetadataImage {
     /// The dynamic configuration of brokers and of the cluster; a topic's is in its image.
     configs: SortedMap<ConfigResource, SortedMap<String, String>>,
     features: SortedMap<String, u16>,
+    acls: Arc<Acls>,
+    credentials: Arc<SortedMap<(String, ScramMechanism), Credential>>,
     next_topic_id: TopicId,
     next_producer_id: ProducerId,
     end: Offset,
@@ -145,6 +148,22 @@ impl MetadataImage {
     #[must_use]
     pub fn next_topic_id(&self) -> TopicId {
         self.next_topic_id.max(TopicId(TopicId::METADATA.0 + 1))
+    }
+
+    #[must_use]
+    pub fn acls(&self) -> &Arc<Acls> {
+        &self.acls
+    }
+
+    /// What is kept of a user's password.
+    #[must_use]
+    pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<Credential> {
+        self.credentials.get(&(user.to_owned(), mechanism)).copied()
+    }
+
+    /// The passwords of all users, in the order of their names.
+    pub fn credentials(&self) -> impl Iterator<Item = (&str, ScramMechanism, Credential)> {
+        self.credentials.iter().map(|((user, mechanism), credential)| (user.as_str(), *mechanism, *credential))
     }
 
     /// The first producer id of the next block.

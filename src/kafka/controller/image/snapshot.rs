@@ -16,7 +16,7 @@ use crate::controller::records::{
 };
 use tribunal_model::error::StorageError;
 use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, ProducerId, TopicId, TopicPartition};
-use tribunal_model::protocol::ConfigResource;
+use tribunal_model::protocol::{ConfigResource, CredentialChange};
 
 impl MetadataImage {
     /// Builds the image of a snapshot, which replaces all records below `end`. Errors: a record cannot be decoded.
@@ -66,6 +66,14 @@ impl MetadataImage {
                 let (resource, key, value) = (resource.clone(), key.clone(), Some(value.clone()));
                 records.push(MetadataRecord::Config(ConfigRecord { resource, key, value }));
             }
+        }
+        records.extend(self.acls.iter().map(|acl| MetadataRecord::Acl(Arc::new(acl.clone()), true)));
+        for (user, mechanism, credential) in self.credentials() {
+            records.push(MetadataRecord::Credential(CredentialChange {
+                user: user.to_owned(),
+                mechanism,
+                credential: Some(credential),
+            }));
         }
         if self.next_producer_id > ProducerId(0) {
             let (broker, epoch, next) = (BrokerId(0), BrokerEpoch(0), self.next_producer_id);

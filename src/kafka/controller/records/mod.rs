@@ -22,7 +22,8 @@ use tribunal_model::error::StorageError;
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::event::canonical::{Field, record_fields, unknown};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, ProducerId, TopicId, TopicPartition};
-use tribunal_model::protocol::ConfigResource;
+use tribunal_model::protocol::{ConfigResource, CredentialChange};
+use tribunal_model::security::Acl;
 
 /// The version of the records' format.
 const VERSION: u8 = 1;
@@ -52,6 +53,10 @@ pub enum MetadataRecord {
     OfflineReplicas(OfflineReplicasRecord),
     /// Topic ids below this one have been used. Only in snapshots: in the log it follows from the topic records.
     TopicIdsGiven(TopicId),
+    /// An ACL was created (`true`) or deleted.
+    Acl(Arc<Acl>, bool),
+    /// A password was set or deleted.
+    Credential(CredentialChange),
     /// Nothing changed. Written regularly, so that a quorum that cannot commit any more notices it (KIP-835).
     NoOp,
 }
@@ -241,6 +246,8 @@ impl MetadataRecord {
             Self::OfflineReplicas(record) => put_tagged(10, record, &mut out),
             Self::TopicIdsGiven(next) => put_tagged(11, next, &mut out),
             Self::NoOp => out.push(12),
+            Self::Acl(acl, is_created) => put_tagged(13, &(Arc::clone(acl), *is_created), &mut out),
+            Self::Credential(change) => put_tagged(14, change, &mut out),
         }
         Bytes::from(out)
     }
@@ -266,6 +273,8 @@ impl MetadataRecord {
             10 => Self::OfflineReplicas(Field::take(&mut input)?),
             11 => Self::TopicIdsGiven(Field::take(&mut input)?),
             12 => Self::NoOp,
+            13 => Self::Acl(Field::take(&mut input)?, Field::take(&mut input)?),
+            14 => Self::Credential(Field::take(&mut input)?),
             tag => return Err(unknown("metadata record", tag)),
         };
         if !input.is_empty() {
@@ -287,7 +296,7 @@ impl MetadataRecord {
             Self::Partition(record) => (record.facts.leader, &record.facts.replicas),
             Self::PartitionChange(record) => (record.leader.broker(), record.replicas.as_deref().unwrap_or_default()),
             Self::Config(ConfigRecord { resource: ConfigResource::Broker(broker), .. }) => (Some(*broker), &[]),
-            Self::Config(_) => (None, &[]),
+            Self::Config(_) | Self::Acl(..) | Self::Credential(_) => (None, &[]),
             Self::ProducerIds(record) => (Some(record.broker), &[]),
             Self::OfflineReplicas(record) => (Some(record.broker), &[]),
         };

@@ -4,6 +4,7 @@
 
 mod control;
 mod lines;
+pub(super) mod security;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -14,13 +15,15 @@ use clap::Args;
 use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::Scenario;
 use tribunal_serve::limits::HOST_KEYS;
-use tribunal_serve::{AddressError, Advertised, Caller, Listen, Opened};
+use tribunal_serve::security::MECHANISMS_KEY;
+use tribunal_serve::{AddressError, Advertised, Caller, Listen, OpenError, Opened};
 use tribunal_tui::prompt::{AfterLine, PromptSession};
 
 use super::problem::Problem;
 use super::{ExitVerdict, output, replay, source};
 use control::Control;
 use lines::{ConsoleLine, ConsoleLines};
+use security::SecurityOptions;
 
 /// Let Kafka clients connect to a simulated cluster, and crash, cut or pause its brokers under them.
 ///
@@ -40,6 +43,8 @@ pub(crate) struct Serve {
     /// the others follow, or one for each with commas.
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Option<Advertised>,
+    #[command(flatten)]
+    security: SecurityOptions,
     /// Read no commands.
     #[arg(long)]
     no_prompt: bool,
@@ -58,16 +63,22 @@ impl Serve {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let scenario = self.scenario.as_deref().map(source::find).transpose()?;
         let (cluster, left_out) = ClusterText::served(scenario.as_ref(), tribunal_serve::now())?;
+        let (cluster, protection) = self.security.apply(cluster, scenario.as_ref())?;
         let mut live = Live::start_cluster(self.seed, cluster)?;
         if let Some(file) = &self.session {
             live.record_session(file).map_err(Problem::new)?;
         }
         let listen = Listen { host: &self.host, port: self.port, advertised: self.advertise.as_ref() };
-        let Opened { caller, endpoints, bootstrap } =
-            tribunal_serve::open_at(&mut live, listen, |host| Box::new(host)).map_err(|error| match error {
-                AddressError::Unresolved { .. } | AddressError::OtherCount { .. } => Problem::new(error.to_string()),
-                AddressError::Taken { .. } | AddressError::TooFewPorts { .. } => {
-                    Problem::with_help(error.to_string(), "name another port with --port")
+        let (Opened { caller, endpoints, bootstrap }, protected) =
+            tribunal_serve::open_protected(&mut live, listen, protection.as_ref(), |host| Box::new(host)).map_err(|error| {
+                match error {
+                    OpenError::Security(_)
+                    | OpenError::Address(AddressError::Unresolved { .. } | AddressError::OtherCount { .. }) => {
+                        Problem::new(error.to_string())
+                    }
+                    OpenError::Address(AddressError::Taken { .. } | AddressError::TooFewPorts { .. }) => {
+                        Problem::with_help(error.to_string(), "name another port with --port")
+                    }
                 }
             })?;
         let stop = end_on_signal(&caller)?;
@@ -77,8 +88,11 @@ impl Serve {
         for key in scenario.iter().flat_map(without_effect) {
             output::line(&format!("warning: this key of Kafka has no effect here: {key}"))?;
         }
-        if endpoints.is_public() {
-            output::line(&format!("warning: anybody who reaches {} can read and write", self.host))?;
+        if let Some(warning) = security::warning(protected.protocol, &self.host).filter(|_| endpoints.is_public()) {
+            output::line(&warning)?;
+        }
+        if let Some(protection) = &protection {
+            output::line(&security::described(&protected, &protection.folder))?;
         }
         // Before the line that tells scripts to begin.
         let control = self.control.as_deref().map(|address| Control::open(address, &caller)).transpose()?;
@@ -155,7 +169,7 @@ impl Serve {
 pub(super) fn without_effect(scenario: &Scenario) -> impl Iterator<Item = &String> {
     // The clients of the scenario are left out, with their keys.
     let is_of_client = |key: &str| key.starts_with("producer.") || key.starts_with("consumer.");
-    scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && !is_of_client(key))
+    scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key))
 }
 
 /// Says on standard error what clients have asked for in vain: their own messages seldom tell.

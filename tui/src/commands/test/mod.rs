@@ -5,6 +5,7 @@ mod answers;
 mod expected;
 mod foreground;
 mod process;
+mod user;
 mod verdict;
 
 use std::collections::BTreeSet;
@@ -57,6 +58,8 @@ pub(crate) struct Test {
     /// topic=orders or orders-0, group=ID.
     #[arg(long, value_name = "API=WHAT", value_parser = answers::read)]
     answer: Vec<String>,
+    #[command(flatten)]
+    user: user::UserOptions,
     /// The port of the first broker; the others have the next ones. 0: each has any free one.
     #[arg(long, default_value_t = 0)]
     port: u16,
@@ -184,6 +187,7 @@ impl Test {
     ) -> Result<bool, Problem> {
         let (cluster, _) = ClusterText::served(scenario, tribunal_serve::now())?;
         let cluster = cluster.with_later_faults(part_of(LATER_MAX, seed));
+        let (cluster, folder) = self.user.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(seed, cluster)?;
         // The faults have their times on the clock of the cluster, so a command that starts later meets them earlier.
         live.wait(head_start(scenario, seed));
@@ -197,13 +201,16 @@ impl Test {
             Box::new(watched)
         };
         let listen = Listen { host: "127.0.0.1", port: self.port, advertised: self.advertise.as_ref() };
-        let Opened { caller, bootstrap, .. } =
-            tribunal_serve::open_at(&mut live, listen, gate).map_err(|error| Problem::new(error.to_string()))?;
+        let protection = folder.as_ref().map(|folder| &folder.protection);
+        let (Opened { caller, bootstrap, .. }, protected) =
+            tribunal_serve::open_protected(&mut live, listen, protection, gate).map_err(|error| Problem::new(error.to_string()))?;
         let seen = watched_by.ok_or_else(|| Problem::new("the cluster is not watched"))?;
         let mut answers = answers::of_scenario(scenario);
         answers.extend(answers::strike(&mut live, &self.answer)?);
         let limit = Wait::from_secs(self.timeout);
-        let mut application = Application::start(&self.command, &bootstrap, limit, self.json, (caller.clone(), interrupt))?;
+        let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", bootstrap.clone().into()), ("BOOTSTRAP_SERVERS", bootstrap.into())];
+        variables.extend(folder.iter().flat_map(|folder| self.user.variables(folder, &protected)));
+        let mut application = Application::start(&self.command, variables, limit, self.json, (caller.clone(), interrupt))?;
         let (end, took) = loop {
             live.serve();
             caller.hear();
@@ -238,6 +245,7 @@ impl Test {
         let (seen, names) = (seen.borrow(), live.names());
         let applications = &seen.applications;
         let findings = applications.findings(names);
+        let (refusals, untried) = (seen.refusals.counted(), seen.refusals.untried(scenario));
         let expected = self.count.iter().map(|count| count.judge(applications, names));
         let may_repeat = self.allow.contains(&Allowed::Again);
         let expected = expected.chain(self.each.iter().map(|each| each.judge(applications, names, may_repeat)));
@@ -246,7 +254,8 @@ impl Test {
         let faults = scenario.map_or_else(Vec::new, |scenario| scenario.faults.iter().map(|fault| fault.text.clone()).collect());
         let (has_chaos, is_cut_short) = (scenario.is_some_and(|scenario| scenario.chaos.is_some()), seen.is_cut_short);
         let allowed = &self.allow;
-        let report = verdict::Report { findings, is_cut_short, expected, faults, has_chaos, answers, end, took, allowed };
+        let report =
+            verdict::Report { findings, is_cut_short, expected, faults, has_chaos, answers, refusals, untried, end, took, allowed };
         if self.json {
             output::line(&report.json(seed, &notes).to_string())?;
         } else {

@@ -54,14 +54,14 @@ impl Application {
     /// Errors: the command cannot be started.
     pub(super) fn start(
         command: &[String],
-        bootstrap: &str,
+        variables: Vec<(&str, std::ffi::OsString)>,
         limit: Duration,
         is_quiet: bool,
         (caller, interrupt): (Caller, &Interrupt),
     ) -> Result<Self, Problem> {
         let Some((program, arguments)) = command.split_first() else { return Err(Problem::new("there is no command")) };
         let mut starting = Command::new(program);
-        starting.args(arguments).env("KAFKA_BOOTSTRAP_SERVERS", bootstrap).env("BOOTSTRAP_SERVERS", bootstrap);
+        starting.args(arguments).envs(variables);
         if is_quiet {
             starting.stdout(std::io::stderr());
         }

@@ -29,6 +29,10 @@ pub(super) struct Report<'a> {
     pub(super) has_chaos: bool,
     /// The faults of answers, those of the scenario among them.
     pub(super) answers: Vec<HarmedAnswers>,
+    /// Who was refused and why, and how often.
+    pub(super) refusals: BTreeMap<String, u64>,
+    /// The faults of rights and passwords that no request or login has met.
+    pub(super) untried: Vec<FaultIndex>,
     pub(super) end: End,
     pub(super) took: Duration,
     pub(super) allowed: &'a [Allowed],
@@ -54,7 +58,8 @@ impl Report<'_> {
 
     fn unused(&self) -> Vec<&str> {
         let Findings { struck, too_early, .. } = &self.findings;
-        let has_tested = |fault: FaultIndex| struck.contains(&fault) && !too_early.contains(&fault);
+        let has_tested =
+            |fault: FaultIndex| struck.contains(&fault) && !too_early.contains(&fault) && !self.untried.contains(&fault);
         let is_unused = |index: usize| {
             let index = u16::try_from(index).map(FaultIndex).unwrap_or_default();
             // One of answers has only happened when there was a call for it.
@@ -145,8 +150,19 @@ impl Report<'_> {
         for id in open.iter().take(NAMED) {
             row("open", &format!("the last transaction of {}", in_line(id)));
         }
+        for (what, times) in self.refusals.iter().take(NAMED) {
+            row("refused", &format!("{what} ({times}×)"));
+        }
         for fault in self.unused() {
-            row("unused", &format!("the fault `{fault}` never happened while the command was connected"));
+            let is_it = |index: &FaultIndex| {
+                self.findings.struck.contains(index) && self.faults.get(usize::from(index.0)).is_some_and(|text| text == fault)
+            };
+            let why = if self.untried.iter().any(is_it) {
+                "met no request that needs the right, and no login: open connections keep theirs, unless connections.max.reauth.ms ends it"
+            } else {
+                "never happened while the command was connected"
+            };
+            row("unused", &format!("the fault `{fault}` {why}"));
         }
         if !errors.is_empty() {
             row("errors", &listed(errors));
@@ -196,6 +212,7 @@ impl Report<'_> {
             "errors": errors.collect::<Vec<_>>(),
             "expected": self.expected.iter().map(Judged::json).collect::<Vec<_>>(),
             "unused_faults": self.unused(),
+            "refused": self.refusals,
             "notes": notes,
         })
     }

@@ -215,7 +215,12 @@ impl Builder<'_> {
             NetworkFact::MessageDelayed { sent, .. } => {
                 self.index.late.entry(*sent).or_insert(event.step);
             }
-            NetworkFact::ConnectionOpened { .. } | NetworkFact::ConnectionClosed { .. } => {}
+            NetworkFact::ConnectionOpened { .. }
+            | NetworkFact::ConnectionClosed { .. }
+            | NetworkFact::ClientAuthenticated { .. }
+            | NetworkFact::LoginRefused { .. }
+            | NetworkFact::AccessDenied { .. }
+            | NetworkFact::CertificateRefused { .. } => {}
         }
     }
 

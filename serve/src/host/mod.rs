@@ -9,6 +9,8 @@
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the host is the only place that knows the time")]
 
+mod login;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::Location;
 use std::path::Path;
@@ -36,6 +38,8 @@ use crate::endpoints::{AddressError, Endpoints};
 use crate::limits::{HostSettings, is_same};
 use crate::port::Port;
 use crate::recording::SessionRecording;
+use crate::security::PortSecurity;
+use crate::security::sasl::{Sasl, SaslStep};
 
 /// How far the world may run ahead of the clock. Its messages take microseconds, and the system can wait for milliseconds only.
 const AHEAD: Duration = Duration::from_millis(1);
@@ -84,6 +88,7 @@ pub struct Host {
     scratch: Vec<u8>,
     noted: Vec<&'static str>,
     settings: HostSettings,
+    security: PortSecurity,
     /// What was said about refused requests.
     refusals: BTreeSet<String>,
     next_idle_check: Instant,
@@ -124,6 +129,7 @@ impl Host {
             scratch: Vec::new(),
             noted: Vec::new(),
             settings: HostSettings::new(|_| None),
+            security: PortSecurity::default(),
             refusals: BTreeSet::new(),
             next_idle_check: now,
         })
@@ -132,6 +138,11 @@ impl Host {
     /// What the scenario says about sockets.
     pub(crate) fn set_up(&mut self, settings: HostSettings) {
         self.settings = settings;
+    }
+
+    /// Lets the ports have TLS, SASL or both.
+    pub(crate) fn protect(&mut self, security: PortSecurity) {
+        self.security = security;
     }
 
     /// The addresses of the brokers.
@@ -211,7 +222,15 @@ impl Host {
             let _ = socket.set_nodelay(true);
             if let (true, Ok(local)) = (is_registered, socket.local_addr()) {
                 self.next_connection += 1;
-                self.connections.insert(token, ClientConnection::new(socket, port.broker, (local.ip(), peer), self.now()));
+                let mut connection = ClientConnection::new(socket, port.broker, (local.ip(), peer), self.now());
+                connection.sasl = self.security.protocol.has_sasl().then(Sasl::default);
+                match self.security.authority.as_mut().map(|authority| authority.accept(port.broker, world)).transpose() {
+                    Ok(tls) => {
+                        connection.tls = tls;
+                        self.connections.insert(token, connection);
+                    }
+                    Err(why) => self.caller.note(why),
+                }
             }
         }
     }
@@ -240,7 +259,11 @@ impl Host {
                     let done = self.finish(token, world).and_then(|()| self.proceed(token, world));
                     self.end_if_failed(token, done, world);
                 }
-                Message::Disconnected { .. } | Message::Unconnected { .. } | Message::Request { .. } => self.end(token, world),
+                Message::Unconnected { .. } => {
+                    self.tell_failed_login(token);
+                    self.end(token, world);
+                }
+                Message::Disconnected { .. } | Message::Request { .. } => self.end(token, world),
             }
         }
     }
@@ -249,11 +272,16 @@ impl Host {
     fn finish(&mut self, token: usize, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let Some(Pending { address, responses, finish, .. }) = connection.pending.take() else { return Ok(()) };
-        let Some(cluster) = BrokerCluster::seen_by(connection.broker, world, (&self.endpoints, &self.settings), connection.local)
-        else {
+        let Some(cluster) = BrokerCluster::seen_by(
+            connection.broker,
+            world,
+            (&self.endpoints, &self.settings),
+            (connection.local, connection.identity.as_deref()),
+        ) else {
             return Err(End::Gone);
         };
         let plan = finish(responses, &cluster);
+        connection.login_failure = None;
         self.follow(token, plan, address, world)
     }
 
@@ -276,6 +304,12 @@ impl Host {
     /// Begins to serve a request.
     fn serve(&mut self, token: usize, frame: Bytes, fetch_max: u32, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
+        let told = (&self.endpoints, &self.settings);
+        if let Some(sasl) = connection.sasl.as_mut().filter(|sasl| sasl.expects_bare()) {
+            let cluster = BrokerCluster::seen_by(connection.broker, world, told, (connection.local, None)).ok_or(End::Gone)?;
+            let step = sasl.authenticate(&frame, None, &self.security, &cluster, connection.last_used);
+            return self.follow_login(token, step, Address { correlation_id: 0, is_flexible: false, is_bare: true }, world);
+        }
         let (key, version) = RequestHeader::peek(&frame).ok_or(End::Refused)?;
         let mut input = Reader::new(frame.clone());
         let at = match served(key, version) {
@@ -283,7 +317,8 @@ impl Host {
             ServedApi::OtherVersions => {
                 let header = RequestHeader::read(&mut input, false).map_err(|_| End::Refused)?;
                 let CallPlan::Answer(body) = versions::unsupported() else { return Err(End::Refused) };
-                return connection.answer(Address { correlation_id: header.correlation_id, is_flexible: false }, body);
+                return connection
+                    .answer(Address { correlation_id: header.correlation_id, is_flexible: false, is_bare: false }, body);
             }
             ServedApi::No => return Err(End::NotServed { key, version, client: String::new() }),
         };
@@ -301,12 +336,21 @@ impl Host {
             connection.number = Some(number);
             connection.client = *process;
             self.numbers.insert(number, token);
+            connection.introduce(&self.security, world);
         }
         let port = self.ports.iter().find(|port| port.broker == connection.broker).ok_or(End::Gone)?;
         // A broker that is down says nothing, and its client waits.
-        let told = (&self.endpoints, &self.settings);
-        let cluster = BrokerCluster::seen_by(connection.broker, world, told, connection.local).ok_or(End::Gone)?;
-        let call = ClientCall { at, client: &client, cluster, fetch_max, sessions: &port.sessions };
+        let cluster = BrokerCluster::seen_by(connection.broker, world, told, (connection.local, connection.identity.as_deref()))
+            .ok_or(End::Gone)?;
+        // The header of this one answer never has tagged fields, since its client may not know whether the broker understands its version.
+        let address =
+            Address { correlation_id: header.correlation_id, is_flexible: at.is_flexible && key != versions::KEY, is_bare: false };
+        match connection.sasl.as_mut().map(|sasl| sasl.step((key, at), &mut input, &self.security, &cluster, connection.last_used))
+        {
+            None | Some(SaslStep::Serve) => {}
+            Some(step) => return self.follow_login(token, step, address, world),
+        }
+        let call = ClientCall { at, client: &client, cluster, fetch_max, vault: &self.security.vault, sessions: &port.sessions };
         let plan = apis::begin(key, &mut input, &call).map_err(|_| End::Refused)?;
         if let Some(connection) = self.connections.get_mut(&token)
             && let Some(number) = connection.number
@@ -316,9 +360,7 @@ impl Host {
             connection.is_in_parts = true;
             world.begin_call(number, u8::try_from(key).unwrap_or(u8::MAX));
         }
-        // The header of this one answer never has tagged fields, since its client may not know whether the broker understands its version.
-        let is_flexible = at.is_flexible && key != versions::KEY;
-        self.follow(token, plan, Address { correlation_id: header.correlation_id, is_flexible }, world)
+        self.follow(token, plan, address, world)
     }
 
     fn follow(&mut self, token: usize, plan: CallPlan, address: Address, world: &mut World) -> Result<(), End> {
@@ -371,10 +413,12 @@ impl Host {
             End::NotKafka(protocol) if !self.noted.contains(&protocol) => {
                 self.noted.push(protocol);
                 self.caller.note(format!(
-                    "a client speaks {protocol} to the brokers' ports, which have Kafka's protocol without encryption"
+                    "a client speaks {protocol} to the brokers' ports, which have Kafka's protocol without encryption{}",
+                    if protocol == "TLS" { "; --tls gives them TLS" } else { "" }
                 ));
             }
             End::NotServed { key, version, client } => self.report_refusal(key, version, &client),
+            End::Insecure(what) => self.report(format!("refused: a client {what}")),
             End::NotKafka(_) | End::Gone | End::Refused => {}
         }
         self.end(token, world);
@@ -387,10 +431,7 @@ impl Host {
         let client = if client.is_empty() { "a client" } else { client };
         let is_known = apis::SERVED.contains(&key);
         let what = if is_known { format!("{name} in version {version}") } else { (*name).to_owned() };
-        let text = format!("{client} asks for {what}, which is not served");
-        if self.refusals.len() < REFUSALS_MAX && self.refusals.insert(text.clone()) {
-            self.caller.refused(text);
-        }
+        self.report(format!("{client} asks for {what}, which is not served"));
     }
 
     /// Closes the connections that were idle for `connections.max.idle.ms`.
@@ -414,6 +455,7 @@ impl Host {
     /// Closes a connection.
     fn end(&mut self, token: usize, world: &mut World) {
         let Some(mut connection) = self.connections.remove(&token) else { return };
+        connection.tls.iter_mut().for_each(|tls| tls.close(&mut connection.socket));
         let _ = self.poll.registry().deregister(&mut connection.socket);
         if let Some(sends) = connection.pending.and_then(|pending| pending.sends) {
             sends.lost(connection.client, world);
@@ -482,6 +524,9 @@ impl Gate for Host {
         self.deliver(world);
         self.resume_parked(world);
         self.follow_brokers(world);
+        if let Err(why) = self.security.follow(world, &mut self.ports.iter().map(|port| port.broker)) {
+            self.caller.note(why);
+        }
         self.close_idle(world);
         let next = world.next_time().map_or(until, |next| next.min(until));
         let is_busy = world.has_arrivals() || !self.parked.is_empty();
@@ -502,6 +547,7 @@ impl Gate for Host {
 
     fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
         self.recording.observe(event, source);
+        self.report_denial(event);
     }
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {

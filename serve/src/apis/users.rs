@@ -1,0 +1,149 @@
+//! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554); the requests of SASL outside of a login.
+//!
+//! What a client has made of a password stays in the vault, and the controller gets its number.
+//!
+//! Source: Kafka's `ScramControlManager`, `ScramImage`.
+
+use std::collections::BTreeMap;
+
+use tribunal::error::ErrorCode;
+use tribunal::protocol::{
+    AlterUserScramCredentialsRequest as AlterQuery, AlterUserScramCredentialsResponse as AlterReply, CredentialChange,
+};
+use tribunal::security::{Credential, Operation, ScramMechanism, Secret};
+use tribunal_wire::messages::alter_user_scram_credentials::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, AlterUserScramCredentialsResult,
+};
+use tribunal_wire::messages::describe_client_quotas::{DescribeClientQuotasRequest, DescribeClientQuotasResponse};
+use tribunal_wire::messages::describe_user_scram_credentials::{
+    CredentialInfo, DescribeUserScramCredentialsRequest, DescribeUserScramCredentialsResponse, DescribeUserScramCredentialsResult,
+};
+use tribunal_wire::messages::sasl_authenticate::{SaslAuthenticateRequest, SaslAuthenticateResponse};
+use tribunal_wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+
+use crate::call::{CallPlan, ClientCall};
+use crate::cluster::{code, number_of};
+use crate::security::scram::Keys;
+
+const MECHANISMS: [(i8, ScramMechanism); 2] = [(1, ScramMechanism::Sha256), (2, ScramMechanism::Sha512)];
+const ITERATIONS_MIN: u32 = 4_096;
+const ITERATIONS_MAX: u32 = 16_384;
+
+/// Kafka's number, and its text.
+type Refusal = (i16, &'static str);
+
+pub(super) fn handshake(_: SaslHandshakeRequest, call: &ClientCall<'_>) -> CallPlan {
+    CallPlan::answer(&SaslHandshakeResponse { error_code: code::ILLEGAL_SASL_STATE, ..Default::default() }, call.at)
+}
+
+pub(super) fn authenticate(_: SaslAuthenticateRequest, call: &ClientCall<'_>) -> CallPlan {
+    let error_message = Some("SaslAuthenticate request received after successful authentication".to_owned());
+    CallPlan::answer(
+        &SaslAuthenticateResponse { error_code: code::ILLEGAL_SASL_STATE, error_message, ..Default::default() },
+        call.at,
+    )
+}
+
+pub(super) fn describe(request: DescribeUserScramCredentialsRequest, call: &ClientCall<'_>) -> CallPlan {
+    let named: Vec<String> = request.users.into_iter().flatten().map(|user| user.name).collect();
+    if let Err(error) = call.cluster.need_on_cluster(Operation::Describe) {
+        let error_code = error.number();
+        let results = named.iter().map(|_| DescribeUserScramCredentialsResult { error_code, ..Default::default() }).collect();
+        let error_message = Some("Cluster authorization failed.".to_owned());
+        return CallPlan::answer(
+            &DescribeUserScramCredentialsResponse { error_code, error_message, results, ..Default::default() },
+            call.at,
+        );
+    }
+    let mut known: BTreeMap<&str, Vec<CredentialInfo>> = BTreeMap::new();
+    for (user, mechanism, credential) in call.cluster.image.credentials() {
+        let mechanism = MECHANISMS.iter().find(|(_, known)| *known == mechanism).map_or(0, |(number, _)| *number);
+        let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);
+        known.entry(user).or_default().push(CredentialInfo { mechanism, iterations, ..Default::default() });
+    }
+    // How often each is asked for.
+    let mut wanted: BTreeMap<&str, usize> = known.keys().filter(|_| named.is_empty()).map(|user| (*user, 1)).collect();
+    named.iter().for_each(|user| *wanted.entry(user).or_default() += 1);
+    let results = wanted.into_iter().map(|(user, times)| {
+        let (error_code, error_message, credential_infos) = match known.remove(user) {
+            _ if times > 1 => {
+                let why = format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
+                (code::DUPLICATE_RESOURCE, Some(why), Vec::new())
+            }
+            None => {
+                let why = format!("Attempt to describe a user credential that does not exist: {user}");
+                (ErrorCode::ResourceNotFound.number(), Some(why), Vec::new())
+            }
+            Some(infos) => (code::NONE, None, infos),
+        };
+        DescribeUserScramCredentialsResult {
+            user: user.to_owned(),
+            error_code,
+            error_message,
+            credential_infos,
+            ..Default::default()
+        }
+    });
+    CallPlan::answer(
+        &DescribeUserScramCredentialsResponse { error_message: None, results: results.collect(), ..Default::default() },
+        call.at,
+    )
+}
+
+fn mechanism_of(user: &str, number: i8) -> Result<ScramMechanism, Refusal> {
+    if user.is_empty() {
+        return Err((code::UNACCEPTABLE_CREDENTIAL, "Username must not be empty"));
+    }
+    let known = MECHANISMS.iter().find(|(known, _)| *known == number);
+    known.map(|(_, mechanism)| *mechanism).ok_or((code::UNSUPPORTED_SASL_MECHANISM, "Unknown SCRAM mechanism"))
+}
+
+pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall<'_>) -> CallPlan {
+    let at = call.at;
+    let deletions =
+        request.deletions.into_iter().map(|item| (mechanism_of(&item.name, item.mechanism).map(|known| (known, None)), item.name));
+    let upsertions = request.upsertions.into_iter().map(|item| {
+        let change =
+            mechanism_of(&item.name, item.mechanism).and_then(|mechanism| match u32::try_from(item.iterations).unwrap_or(0) {
+                ..ITERATIONS_MIN => Err((code::UNACCEPTABLE_CREDENTIAL, "Too few iterations")),
+                iterations @ ITERATIONS_MIN..=ITERATIONS_MAX => {
+                    Ok((mechanism, Some(Keys::of_salted(mechanism, &item.salted_password, item.salt.to_vec(), iterations))))
+                }
+                _ => Err((code::UNACCEPTABLE_CREDENTIAL, "Too many iterations")),
+            });
+        (change, item.name)
+    });
+    let mut users = BTreeMap::new();
+    for (change, user) in deletions.chain(upsertions) {
+        let twice = (code::DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
+        users.entry(user).and_modify(|known| *known = Err(twice)).or_insert(change);
+    }
+    // The controller will refuse it, so a client without the right cannot fill the vault.
+    let is_allowed = call.cluster.need_on_cluster(Operation::Alter).is_ok();
+    let changes = users.iter().filter_map(|(user, change)| {
+        let (mechanism, keys) = change.clone().ok()?;
+        let credential = keys.map(|keys| if is_allowed { call.vault.store(user, keys) } else { Credential::of(Secret::WRONG) });
+        Some(CredentialChange { user: user.clone(), mechanism, credential })
+    });
+    CallPlan::ask(AlterQuery { changes: changes.collect() }, move |reply: AlterReply, _| {
+        let results = users.into_iter().map(|(user, change)| {
+            let of_user = || reply.0.items.iter().find(|(name, _)| *name == user).and_then(|(_, error)| *error);
+            let (error_code, why) = match (reply.0.error.or_else(of_user), change) {
+                (None, Err((code, why))) => (code, Some(why)),
+                (Some(error @ ErrorCode::ResourceNotFound), _) => {
+                    (error.number(), Some("Attempt to delete a user credential that does not exist"))
+                }
+                (error, _) => (number_of(error), None),
+            };
+            AlterUserScramCredentialsResult { user, error_code, error_message: why.map(str::to_owned), ..Default::default() }
+        });
+        CallPlan::answer(&AlterUserScramCredentialsResponse { results: results.collect(), ..Default::default() }, at)
+    })
+}
+
+/// There are none. `kafka-configs.sh --describe --entity-type users` asks for them before it asks for passwords.
+pub(super) fn describe_quotas(_: DescribeClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
+    let refusal = call.cluster.need_on_cluster(Operation::DescribeConfigs).err();
+    let error_code = refusal.map_or(code::NONE, ErrorCode::number);
+    CallPlan::answer(&DescribeClientQuotasResponse { error_code, error_message: None, ..Default::default() }, call.at)
+}

@@ -1,0 +1,164 @@
+//! The folder with what clients need. Everything is PEM, which Java's clients read as well (KIP-651).
+//!
+//! | file | content |
+//! |---|---|
+//! | `ca.pem` | the certificate that has signed all others |
+//! | `USER.password` | the password, without a line end |
+//! | `USER.crt`, `USER.key`, `USER.keystore.pem` | the user's certificate, its key, and both together for Java |
+//! | `USER.properties`, `USER.conf` | all settings, for Java's clients and for librdkafka's; without users `client.properties`, `client.conf` |
+//!
+//! Invariant: nothing is replaced in a folder that has other files than these, and a file is replaced in one step.
+
+use std::fs;
+use std::io::{self, Read as _, Write as _};
+use std::path::{Path, PathBuf};
+
+use super::tls::UserCertificate;
+use super::{Protected, Protocol};
+
+/// Marks a folder whose files were written here.
+const MARK: &str = ".tribunal";
+const PASSWORD_MAX: u64 = 1_024;
+
+/// The files of one user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UserFiles {
+    pub authority: PathBuf,
+    pub password: PathBuf,
+    pub certificate: PathBuf,
+    pub key: PathBuf,
+    pub keystore: PathBuf,
+    /// All settings for a Java client.
+    pub properties: PathBuf,
+    /// The same for librdkafka.
+    pub conf: PathBuf,
+}
+
+impl UserFiles {
+    /// Without a user: those of a client that has none.
+    #[must_use]
+    pub fn of(folder: &Path, user: Option<&str>) -> Self {
+        let own = |ending: &str| folder.join(format!("{}.{ending}", user.unwrap_or("client")));
+        Self {
+            authority: folder.join("ca.pem"),
+            password: own("password"),
+            certificate: own("crt"),
+            key: own("key"),
+            keystore: own("keystore.pem"),
+            properties: own("properties"),
+            conf: own("conf"),
+        }
+    }
+}
+
+pub(super) struct ClientFolder {
+    path: PathBuf,
+    pub protected: Protected,
+    bootstrap: String,
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> String {
+    move |why| format!("{}: {why}", path.display())
+}
+
+impl ClientFolder {
+    pub fn open(path: &Path, protected: Protected, bootstrap: &str) -> Result<Self, String> {
+        let mut builder = fs::DirBuilder::new();
+        #[cfg(unix)]
+        std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
+        builder.recursive(true).create(path).map_err(failed(path))?;
+        // Clients find the files from any directory.
+        let path = std::path::absolute(path).map_err(failed(path))?;
+        if path.to_str().is_none_or(|text| text.contains(char::is_control)) {
+            return Err(format!("{path:?}: the settings of clients cannot have this name"));
+        }
+        let mut files = fs::read_dir(&path).map_err(failed(&path))?.flatten().map(|entry| entry.path());
+        if !path.join(MARK).exists() && files.any(|file| file.extension().is_none_or(|ending| ending != "password")) {
+            return Err(format!("{} has other files, which could be replaced: name a new or an empty folder", path.display()));
+        }
+        write(&path.join(MARK), "The files of this folder are replaced by `tribunal serve`.\n")?;
+        Ok(Self { path, protected, bootstrap: bootstrap.to_owned() })
+    }
+
+    /// The password that a user was given before the start.
+    pub fn password_of(&self, user: &str) -> Result<Option<String>, String> {
+        let path = UserFiles::of(&self.path, Some(user)).password;
+        let mut bytes = Vec::new();
+        match fs::File::open(&path) {
+            Err(why) if why.kind() == io::ErrorKind::NotFound => return Ok(None),
+            file => file.and_then(|file| file.take(PASSWORD_MAX + 3).read_to_end(&mut bytes)).map_err(failed(&path))?,
+        };
+        let password = bytes.trim_ascii_end();
+        // Each library has its own rules for the others, in its files and in SCRAM.
+        let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"\\".contains(byte);
+        if password.is_empty() || password.len() as u64 > PASSWORD_MAX || !password.iter().all(is_plain) {
+            return Err(format!(
+                "{}: a password has 1 to {PASSWORD_MAX} characters of ASCII, without spaces, \" and \\",
+                path.display()
+            ));
+        }
+        Ok(Some(String::from_utf8_lossy(password).into_owned()))
+    }
+
+    pub fn write_authority(&self, pem: &str) -> Result<(), String> {
+        let files = UserFiles::of(&self.path, None);
+        write(&files.authority, pem)?;
+        if self.protected.protocol == Protocol::Ssl { self.write_settings(&files, "", "") } else { Ok(()) }
+    }
+
+    pub fn write_password(&self, user: &str, password: &str) -> Result<(), String> {
+        let (files, mechanism) = (UserFiles::of(&self.path, Some(user)), self.protected.mechanism);
+        let module = if mechanism == "PLAIN" { "plain.PlainLoginModule" } else { "scram.ScramLoginModule" };
+        let java = format!(
+            "sasl.mechanism={mechanism}\nsasl.jaas.config=org.apache.kafka.common.security.{module} required username=\"{user}\" \
+             password=\"{password}\";\n"
+        );
+        self.write_settings(
+            &files,
+            &java,
+            &format!("sasl.mechanism={mechanism}\nsasl.username={user}\nsasl.password={password}\n"),
+        )?;
+        write(&files.password, password)
+    }
+
+    pub fn write_certificate(&self, user: &str, UserCertificate { certificate, key }: &UserCertificate) -> Result<(), String> {
+        let files = UserFiles::of(&self.path, Some(user));
+        write(&files.key, key)?;
+        write(&files.certificate, certificate)?;
+        write(&files.keystore, &format!("{key}{certificate}"))?;
+        let java = format!("ssl.keystore.type=PEM\nssl.keystore.location={}\n", as_property(&files.keystore));
+        let others =
+            format!("ssl.certificate.location={}\nssl.key.location={}\n", files.certificate.display(), files.key.display());
+        self.write_settings(&files, &java, &others)
+    }
+
+    fn write_settings(&self, files: &UserFiles, java: &str, librdkafka: &str) -> Result<(), String> {
+        let protocol = self.protected.protocol;
+        let head = format!("bootstrap.servers={}\nsecurity.protocol={}\n", self.bootstrap, protocol.name());
+        let trust = |text: String| if protocol.has_tls() { text } else { String::new() };
+        let java_trust = trust(format!("ssl.truststore.type=PEM\nssl.truststore.location={}\n", as_property(&files.authority)));
+        write(&files.properties, &format!("{head}{java_trust}{java}"))?;
+        write(&files.conf, &format!("{head}{}{librdkafka}", trust(format!("ssl.ca.location={}\n", files.authority.display()))))
+    }
+}
+
+/// Java reads such a file as ISO 8859-1, with escapes.
+fn as_property(path: &Path) -> String {
+    let unit = |unit: u16| match u8::try_from(unit) {
+        Ok(byte) if byte.is_ascii() && byte != b'\\' => char::from(byte).to_string(),
+        _ => format!("\\u{unit:04x}"),
+    };
+    path.to_string_lossy().encode_utf16().map(unit).collect()
+}
+
+/// A client that reads the file meanwhile finds the old content or the new one.
+fn write(path: &Path, text: &str) -> Result<(), String> {
+    let part = path.with_added_extension("part");
+    // What an earlier start has left may have other permissions.
+    let _ = fs::remove_file(&part);
+    let mut options = fs::OpenOptions::new();
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    let written = options.write(true).create_new(true).open(&part).and_then(|mut file| file.write_all(text.as_bytes()));
+    written.and_then(|()| fs::rename(&part, path)).map_err(failed(path))
+}

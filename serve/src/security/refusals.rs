@@ -1,0 +1,84 @@
+//! Who was refused in a served cluster, and whether a fault of rights or passwords has met a client at all.
+
+use std::collections::BTreeMap;
+
+use tribunal::event::keys::readable;
+use tribunal::event::{ControllerFact, DenialFacts, Event, Fact, FaultFact, FaultIndex, NetworkFact};
+use tribunal::ids::Step;
+use tribunal::scenario::{FaultAction, Scenario, SecurityFault};
+use tribunal::security::Acl;
+
+/// The most different refusals that are kept. Clients choose the names in them.
+const KEPT_MAX: usize = 1_000;
+
+/// A refusal in words, with more than its client is told; `None` for other events.
+pub(crate) fn text_of(event: &Event) -> Option<String> {
+    match &event.fact {
+        Fact::Network(NetworkFact::AccessDenied { denial, .. }) => Some(denial.to_string()),
+        Fact::Network(NetworkFact::LoginRefused { identity, is_known, .. }) => {
+            let why = if *is_known { "wrong password" } else { "it has no password for this mechanism" };
+            Some(format!("{} cannot log in: {why}", readable(identity.principal.as_bytes(), 200)))
+        }
+        _ => None,
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Refusals {
+    counts: BTreeMap<String, u64>,
+    struck: BTreeMap<FaultIndex, Step>,
+    /// When each was last denied.
+    denials: BTreeMap<DenialFacts, Step>,
+    /// For each user, when its password was replaced, and whether it has tried to log in since.
+    changes: BTreeMap<String, Vec<(Step, bool)>>,
+}
+
+impl Refusals {
+    pub(crate) fn observe(&mut self, event: &Event) {
+        if let Some(text) = text_of(event).filter(|text| self.counts.len() < KEPT_MAX || self.counts.contains_key(text)) {
+            *self.counts.entry(text).or_default() += 1;
+        }
+        match &event.fact {
+            Fact::Fault(FaultFact::FaultStruck { fault, .. }) => _ = self.struck.insert(*fault, event.step),
+            Fact::Network(NetworkFact::AccessDenied { denial, .. }) if self.denials.len() < KEPT_MAX => {
+                self.denials.insert(DenialFacts::clone(denial), event.step);
+            }
+            Fact::Controller(ControllerFact::PasswordChanged { user, is_replaced: true, .. }) => {
+                self.changes.entry(user.to_string()).or_default().push((event.step, false));
+            }
+            Fact::Network(NetworkFact::LoginRefused { identity, .. } | NetworkFact::ClientAuthenticated { identity, .. }) => {
+                self.changes.get_mut(identity.user()).into_iter().flatten().for_each(|(_, is_tried)| *is_tried = true);
+            }
+            _ => {}
+        }
+    }
+
+    /// Each refusal in words, and how often it was.
+    #[must_use]
+    pub fn counted(&self) -> BTreeMap<String, u64> {
+        self.counts.clone()
+    }
+
+    /// The faults that have tested nothing: no request needed the right while it was gone, or nobody logged in after the change.
+    #[must_use]
+    pub fn untried(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {
+        let is_tried = |fault: &SecurityFault, struck: Step| match fault {
+            SecurityFault::Revoke(acls) => self.denials.iter().any(|(denial, last)| {
+                let is_about = |acl: &Acl| {
+                    acl.covers(denial.kind, &denial.name) && acl.concerns(&denial.identity) && acl.decides(denial.operation)
+                };
+                *last > struck && acls.iter().any(is_about)
+            }),
+            SecurityFault::ChangePassword(user) => {
+                self.changes.get(user).into_iter().flatten().any(|(at, is_tried)| *at > struck && *is_tried)
+            }
+            SecurityFault::RenewCertificates(_) => true,
+        };
+        let faults = (0..).map(FaultIndex).zip(scenario.into_iter().flat_map(|scenario| &scenario.faults));
+        let untried = faults.filter(|(index, fault)| match (&fault.action, self.struck.get(index)) {
+            (FaultAction::Security(fault), Some(struck)) => !is_tried(fault, *struck),
+            _ => false,
+        });
+        untried.map(|(index, _)| index).collect()
+    }
+}

@@ -1,0 +1,224 @@
+//! Certificates by `rcgen`, and TLS on a socket by `rustls`.
+//!
+//! A real client judges the certificate of a broker by its own clock, and a broker that of a client by its simulated one. The key of the
+//! authority is never written, so there are no other certificates than those made here.
+
+use std::collections::BTreeMap;
+use std::io::{self, IoSlice, Read as _, Write as _};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use mio::net::TcpStream;
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, KeyPair, KeyUsagePurpose,
+};
+use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer, UnixTime};
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::time_provider::TimeProvider;
+use rustls::{RootCertStore, ServerConfig, ServerConnection};
+use tribunal::ids::{BrokerId, ProcessId};
+use tribunal::scenario::{Holder, Validity};
+use tribunal::sim::world::World;
+use tribunal::time::Timestamp;
+
+/// As the world has it; `None` for a certificate that the scenario says nothing about.
+type Dates = Option<(Timestamp, Timestamp)>;
+
+/// As PEM.
+pub(super) struct UserCertificate {
+    pub certificate: String,
+    pub key: String,
+}
+
+/// The wall clock of a broker, in seconds since 1970.
+#[derive(Debug, Default)]
+struct BrokerClock(AtomicU64);
+
+impl TimeProvider for BrokerClock {
+    fn current_time(&self) -> Option<UnixTime> {
+        Some(UnixTime::since_unix_epoch(std::time::Duration::from_secs(self.0.load(Ordering::Relaxed))))
+    }
+}
+
+/// Signs the certificates of brokers and users.
+pub(crate) struct Authority {
+    issuer: CertifiedIssuer<'static, KeyPair>,
+    /// The names and addresses by which clients reach the brokers.
+    names: Vec<String>,
+    needs_client_certificates: bool,
+    /// How far real time is ahead of that of the world, in ms.
+    ahead_ms: i64,
+    clocks: BTreeMap<BrokerId, Arc<BrokerClock>>,
+    brokers: BTreeMap<BrokerId, (Dates, Arc<ServerConfig>)>,
+    users: BTreeMap<String, Dates>,
+    /// The name in each certificate of a user, also in those that were replaced.
+    issued: Vec<(CertificateDer<'static>, String)>,
+}
+
+fn failed(why: impl std::fmt::Display) -> String {
+    format!("a certificate cannot be made: {why}")
+}
+
+fn named(name: &str, alternatives: Vec<String>) -> Result<CertificateParams, String> {
+    let mut params = CertificateParams::new(alternatives).map_err(failed)?;
+    params.distinguished_name = rcgen::DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, name);
+    Ok(params)
+}
+
+impl Authority {
+    pub fn new(names: Vec<String>, needs_client_certificates: bool, world: &World) -> Result<Self, String> {
+        let mut params = named("Tribunal test authority", Vec::new())?;
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
+        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().map_err(failed)?).map_err(failed)?;
+        // A name that no certificate can have is found now, and not by the first client.
+        named("broker", names.clone())?;
+        let ahead_ms = crate::now().0 - world.wall_of(None).0;
+        let (clocks, brokers, users) = Default::default();
+        Ok(Self { issuer, names, needs_client_certificates, ahead_ms, clocks, brokers, users, issued: Vec::new() })
+    }
+
+    pub fn pem(&self) -> String {
+        self.issuer.pem()
+    }
+
+    fn seconds(&self, at: Timestamp) -> u64 {
+        u64::try_from(at.0.saturating_add(self.ahead_ms) / 1_000).unwrap_or(0)
+    }
+
+    pub fn set_clock(&mut self, broker: BrokerId, now: Timestamp) {
+        let seconds = self.seconds(now);
+        self.clocks.entry(broker).or_default().0.store(seconds, Ordering::Relaxed);
+    }
+
+    fn issue(
+        &self,
+        mut params: CertificateParams,
+        dates: Dates,
+        purpose: ExtendedKeyUsagePurpose,
+    ) -> Result<(rcgen::Certificate, KeyPair), String> {
+        let (now, year_ms) = (crate::now().0, Validity::USUAL_US / 1_000);
+        let (from, until) = dates.unwrap_or((Timestamp(now - year_ms), Timestamp(now + year_ms)));
+        let date = |at| rcgen::date_time_ymd(1970, 1, 1) + std::time::Duration::from_secs(self.seconds(at));
+        (params.not_before, params.not_after) = (date(from), date(until));
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![purpose];
+        // Python refuses a certificate without it since 3.13.
+        params.use_authority_key_identifier_extension = true;
+        let key = KeyPair::generate().map_err(failed)?;
+        Ok((params.signed_by(&key, &self.issuer).map_err(failed)?, key))
+    }
+
+    /// A certificate for a user that has none, or has another one in the world.
+    pub(super) fn renew_user(&mut self, user: &str, world: &World) -> Result<Option<UserCertificate>, String> {
+        let dates = world.validity_of(&Holder::User(user.to_owned()));
+        if self.users.get(user) == Some(&dates) {
+            return Ok(None);
+        }
+        self.users.insert(user.to_owned(), dates);
+        let (certificate, key) = self.issue(named(user, Vec::new())?, dates, ExtendedKeyUsagePurpose::ClientAuth)?;
+        self.issued.push((certificate.der().clone(), user.to_owned()));
+        Ok(Some(UserCertificate { certificate: certificate.pem(), key: key.serialize_pem() }))
+    }
+
+    /// Begins TLS on a new connection, with the certificate that the broker has now.
+    pub fn accept(&mut self, broker: BrokerId, world: &World) -> Result<Tls, String> {
+        let dates = world.validity_of(&Holder::Server(ProcessId::Broker(broker)));
+        let config = match self.brokers.get(&broker) {
+            Some((known, config)) if *known == dates => Arc::clone(config),
+            _ => Arc::new(self.config(broker, dates)?),
+        };
+        self.brokers.insert(broker, (dates, Arc::clone(&config)));
+        ServerConnection::new(config).map(|connection| Tls(Box::new(connection))).map_err(failed)
+    }
+
+    fn config(&mut self, broker: BrokerId, dates: Dates) -> Result<ServerConfig, String> {
+        let (certificate, key) =
+            self.issue(named(&broker.to_string(), self.names.clone())?, dates, ExtendedKeyUsagePurpose::ServerAuth)?;
+        #[allow(deprecated, reason = "ring has no post-quantum key exchange, and builds without a C++ toolchain")]
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let verifier = if self.needs_client_certificates {
+            let mut roots = RootCertStore::empty();
+            roots.add(self.issuer.der().clone()).map_err(failed)?;
+            WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider)).build().map_err(failed)?
+        } else {
+            WebPkiClientVerifier::no_client_auth()
+        };
+        let clock = Arc::clone(self.clocks.entry(broker).or_default());
+        let builder = ServerConfig::builder_with_details(provider, clock).with_safe_default_protocol_versions().map_err(failed)?;
+        let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
+        let mut config =
+            builder.with_client_cert_verifier(verifier).with_single_cert(vec![certificate.der().clone()], key).map_err(failed)?;
+        // A session that is resumed shows no certificates, and would hide that one has ended.
+        (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
+        Ok(config)
+    }
+
+    /// The common name in the certificate of a client. Kafka needs `ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/` to take it for the user.
+    pub fn user_of(&self, tls: &Tls) -> Option<&str> {
+        let shown = tls.0.peer_certificates()?.first()?;
+        self.issued.iter().find(|(certificate, _)| certificate == shown).map(|(_, user)| user.as_str())
+    }
+}
+
+/// TLS on a socket that never blocks.
+pub(crate) struct Tls(Box<ServerConnection>);
+
+impl Tls {
+    /// As `read` of the socket. Errors: also those of TLS, see [`explain`].
+    pub fn read(&mut self, socket: &mut TcpStream, into: &mut [u8]) -> io::Result<usize> {
+        loop {
+            match self.0.reader().read(into) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                done => return done,
+            }
+            self.0.read_tls(socket)?;
+            let processed = self.0.process_new_packets();
+            // The rest of the handshake, or the alert that says why it failed.
+            let flushed = self.flush(socket);
+            processed.map_err(io::Error::other)?;
+            flushed.or_else(|error| if error.kind() == io::ErrorKind::WouldBlock { Ok(()) } else { Err(error) })?;
+        }
+    }
+
+    /// Takes as much as its buffer has room for, when what it has taken before has left.
+    pub fn write(&mut self, socket: &mut TcpStream, parts: &[IoSlice<'_>]) -> io::Result<usize> {
+        self.flush(socket)?;
+        self.0.writer().write_vectored(parts)
+    }
+
+    pub fn flush(&mut self, socket: &mut TcpStream) -> io::Result<()> {
+        while self.0.wants_write() {
+            self.0.write_tls(socket)?;
+        }
+        Ok(())
+    }
+
+    pub fn close(&mut self, socket: &mut TcpStream) {
+        self.0.send_close_notify();
+        // The socket is closed anyway.
+        let _ = self.flush(socket);
+    }
+}
+
+/// What users should know about a failed handshake; `None` for an error of the socket.
+pub(crate) fn explain(error: &io::Error) -> Option<String> {
+    use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
+    Some(match error.get_ref()?.downcast_ref::<Error>()? {
+        Error::InvalidMessage(_) => "speaks without TLS to ports that have it: see security.protocol".to_owned(),
+        Error::NoCertificatesPresented => "shows no certificate, and the ports need one".to_owned(),
+        Error::InvalidCertificate(Wrong::Expired | Wrong::ExpiredContext { .. }) => {
+            "shows a certificate that has expired by the broker's clock".to_owned()
+        }
+        Error::InvalidCertificate(Wrong::NotValidYet | Wrong::NotValidYetContext { .. }) => {
+            "shows a certificate that is not valid yet by the broker's clock".to_owned()
+        }
+        Error::InvalidCertificate(_) => "shows a certificate that this cluster has not made: each start makes new ones".to_owned(),
+        Error::AlertReceived(Alert::CertificateExpired) => "refuses the broker's certificate, which has expired".to_owned(),
+        Error::AlertReceived(alert) => {
+            format!("refuses the broker's certificate ({alert:?}): is it valid, and is ca.pem that of this start?")
+        }
+        other => format!("fails in TLS: {other}"),
+    })
+}

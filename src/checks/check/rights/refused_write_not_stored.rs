@@ -1,0 +1,81 @@
+//! `refused-write-not-stored`: a leader appends nothing for a client that may not write the topic, or whose login has failed.
+//!
+//! Promises: the right is judged by the ACLs that the leader had when the request arrived. What coordinators write to the internal topics
+//! for a client needs the rights of its group or its transactional id, and is not judged.
+//!
+//! Violated: at the append. Not exercised: no client whose rights are ACLs has written.
+
+use super::RequestRights;
+use crate::check::finding::{CheckContext, ClaimPromise, Finding};
+use crate::check::list::{Check, RunEnd, Shared};
+use crate::check::{CheckResult, Claim, Place};
+use tribunal_model::event::keys::escaped;
+use tribunal_model::event::{ApiKey, Fact, LogFact, NetworkFact, is_internal};
+use tribunal_model::ids::{ProcessId, Step, TopicPartition};
+use tribunal_model::security::Operation;
+use tribunal_model::sorted::SortedSet;
+
+#[derive(Clone, Debug, Default)]
+pub(in crate::check) struct RefusedWriteNotStored {
+    finding: Finding,
+    rights: RequestRights,
+    /// The requests in which operators abort transactions. They need a right on the cluster, and none on the topic.
+    markers: SortedSet<Step>,
+}
+
+fn is_markers(fact: &Fact) -> bool {
+    matches!(fact, Fact::Network(NetworkFact::MessageSent { message, .. }) if message.api == ApiKey::WriteTxnMarkers)
+}
+
+impl RefusedWriteNotStored {
+    #[inline(never)]
+    fn judge(&mut self, ctx: CheckContext<'_>) {
+        if is_markers(&ctx.event.fact) && matches!(ctx.event.process, ProcessId::Client(_)) {
+            self.markers.insert(ctx.event.step);
+        }
+        let Fact::Log(LogFact::RecordsAppended { partition, batch }) = &ctx.event.fact else {
+            return self.rights.observe(ctx.event);
+        };
+        let topic = ctx.names.topic(partition.topic);
+        if is_internal(&topic) || *partition == TopicPartition::METADATA || self.markers.contains(&ctx.event.trail.origin) {
+            return;
+        }
+        match self.rights.judge(ctx.event.trail.origin, Operation::Write, &topic) {
+            None => {}
+            Some(Ok(())) => self.finding.judge(),
+            Some(Err(client)) => {
+                let (who, place) = (escaped(client.principal.as_bytes()), ctx.names.place(*partition, batch.base));
+                self.finding.violate(
+                    ctx,
+                    Some(Place::new(*partition, batch.base)),
+                    format!("{place} is from {who}, who may not write that topic"),
+                );
+            }
+        }
+    }
+}
+
+impl Check for RefusedWriteNotStored {
+    const CLAIM: Claim = Claim {
+        name: "refused-write-not-stored",
+        sentence: "Nothing is stored for a client that may not write the topic, by the ACLs that the leader has.",
+        needs: "batches",
+        unexercised: "no client with ACLs has written",
+        advisory: false,
+    };
+
+    fn observes(fact: &Fact) -> bool {
+        RequestRights::observes(fact) || matches!(fact, Fact::Log(LogFact::RecordsAppended { .. })) || is_markers(fact)
+    }
+
+    #[inline(always)]
+    fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
+        if self.rights.is_awake(&ctx.event.fact) {
+            self.judge(ctx);
+        }
+    }
+
+    fn finish(self, end: &RunEnd<'_>) -> CheckResult {
+        self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
+    }
+}

@@ -1,0 +1,39 @@
+//! The requests of clients in a cluster with security: the login of a connection, the rights for a request, and DescribeAcls.
+//!
+//! Invariant: it judges by its own image of the metadata. So a new right or password counts here a little later than on the controller,
+//! and on a broker that is cut off from it the old ones go on to count.
+//!
+//! Source: Kafka's `KafkaApis`, `AclApis`, `AclPublisher`, `ScramPublisher`. Called by: [`Broker`].
+
+use super::Broker;
+use crate::handler::Handler;
+use tribunal_model::context::{Context, ReplyTo};
+use tribunal_model::error::ErrorCode;
+use tribunal_model::protocol::{DescribeAclsRequest, DescribeAclsResponse, Request, Responder};
+
+impl Broker {
+    pub(super) fn route_guarded(&mut self, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
+        let Some(peer) = cx.peer().cloned() else { return };
+        let known = (&self.core.image, &self.core.setup.config);
+        if !self.guard.authenticate(&peer, reply_to, known, cx) {
+            return;
+        }
+        let allowed = match request.responder() {
+            // The controller judges these.
+            Responder::Controller | Responder::Quorum => Some(request),
+            _ => self.guard.authorize(&peer.identity, request, reply_to, known, cx),
+        };
+        if let Some(request) = allowed {
+            self.route(reply_to, request, cx);
+        }
+    }
+}
+
+impl Handler<DescribeAclsRequest> for Broker {
+    fn handle(&mut self, request: DescribeAclsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
+        let selected = self.core.image.acls().iter().filter(|acl| request.filter.selects(acl)).cloned();
+        let result =
+            if self.core.setup.config.has_authorizer() { Ok(selected.collect()) } else { Err(ErrorCode::SecurityDisabled) };
+        cx.reply(reply_to, DescribeAclsResponse { result }.into());
+    }
+}

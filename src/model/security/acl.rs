@@ -1,0 +1,232 @@
+//! One ACL, and the filters by which operators list and delete them.
+//!
+//! Source: Kafka's `AclBinding`, `AclBindingFilter`, `ResourcePatternFilter`, `AclEntry.supportedOperations`.
+
+use std::fmt;
+
+use crate::error::ErrorCode;
+
+/// As a literal name it stands for all resources of a kind, as a host for all hosts.
+pub const WILDCARD: &str = "*";
+/// The name of the one resource of the kind [`ResourceKind::Cluster`].
+pub const CLUSTER_NAME: &str = "kafka-cluster";
+
+macro_rules! numbered {
+    ($(#[doc = $doc:literal])+ $name:ident { $($number:literal $variant:ident $word:literal),* $(,)? }) => {
+        $(#[doc = $doc])+
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        pub enum $name { $($variant),* }
+
+        impl $name {
+            pub const VALUES: &[Self] = &[$(Self::$variant),*];
+
+            /// Kafka's number.
+            #[must_use]
+            pub fn number(self) -> u8 {
+                match self { $(Self::$variant => $number),* }
+            }
+
+            #[must_use]
+            pub fn from_number(number: u8) -> Option<Self> {
+                Self::VALUES.iter().copied().find(|value| value.number() == number)
+            }
+
+            /// The word in scenarios and events.
+            #[must_use]
+            pub fn word(self) -> &'static str {
+                match self { $(Self::$variant => $word),* }
+            }
+
+            #[must_use]
+            pub fn from_word(word: &str) -> Option<Self> {
+                Self::VALUES.iter().copied().find(|value| value.word() == word)
+            }
+        }
+    };
+}
+
+numbered! {
+    /// What a client does to a resource (Kafka's `AclOperation`).
+    Operation {
+        2 All "all",
+        3 Read "read",
+        4 Write "write",
+        5 Create "create",
+        6 Delete "delete",
+        7 Alter "alter",
+        8 Describe "describe",
+        9 ClusterAction "cluster-action",
+        10 DescribeConfigs "describe-configs",
+        11 AlterConfigs "alter-configs",
+        12 IdempotentWrite "idempotent-write",
+        13 CreateTokens "create-tokens",
+        14 DescribeTokens "describe-tokens",
+        15 TwoPhaseCommit "two-phase-commit",
+    }
+}
+
+numbered! {
+    /// What an ACL is about (Kafka's `ResourceType`).
+    ResourceKind {
+        2 Topic "topic",
+        3 Group "group",
+        4 Cluster "cluster",
+        5 TransactionalId "transactional-id",
+        6 DelegationToken "delegation-token",
+        7 User "user",
+    }
+}
+
+impl ResourceKind {
+    /// The operations that have a meaning for it.
+    #[must_use]
+    pub fn operations(self) -> &'static [Operation] {
+        use Operation as Op;
+        match self {
+            Self::Topic => {
+                &[Op::Read, Op::Write, Op::Create, Op::Delete, Op::Alter, Op::Describe, Op::DescribeConfigs, Op::AlterConfigs]
+            }
+            Self::Group => &[Op::Read, Op::Delete, Op::Describe, Op::DescribeConfigs, Op::AlterConfigs],
+            Self::Cluster => &[
+                Op::Create,
+                Op::Alter,
+                Op::Describe,
+                Op::ClusterAction,
+                Op::DescribeConfigs,
+                Op::AlterConfigs,
+                Op::IdempotentWrite,
+            ],
+            Self::TransactionalId => &[Op::Write, Op::Describe, Op::TwoPhaseCommit],
+            Self::DelegationToken => &[Op::Describe],
+            Self::User => &[Op::CreateTokens, Op::DescribeTokens],
+        }
+    }
+
+    /// The error for a client that lacks a right on such a resource.
+    #[must_use]
+    pub fn refusal(self) -> ErrorCode {
+        match self {
+            Self::Topic => ErrorCode::TopicAuthorizationFailed,
+            Self::Group => ErrorCode::GroupAuthorizationFailed,
+            Self::TransactionalId => ErrorCode::TransactionalIdAuthorizationFailed,
+            Self::Cluster | Self::DelegationToken | Self::User => ErrorCode::ClusterAuthorizationFailed,
+        }
+    }
+
+    /// A resource of this kind in words: `topic orders`, `the cluster`.
+    #[must_use]
+    pub fn named(self, name: &str) -> String {
+        if self == Self::Cluster { "the cluster".to_owned() } else { format!("{} {name}", self.word()) }
+    }
+}
+
+/// Allows or denies one operation on the resources with a name, to a principal that connects from a host.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Acl {
+    pub kind: ResourceKind,
+    pub name: String,
+    /// It is about all resources whose names begin with `name` (KIP-290).
+    pub is_prefixed: bool,
+    /// `User:*` is everybody.
+    pub principal: String,
+    pub host: String,
+    pub operation: Operation,
+    /// Else it denies.
+    pub allows: bool,
+}
+
+impl Acl {
+    /// Whether it is about this resource.
+    #[must_use]
+    pub fn covers(&self, kind: ResourceKind, name: &str) -> bool {
+        self.kind == kind
+            && if self.is_prefixed { name.starts_with(&self.name) } else { self.name == name || self.name == WILDCARD }
+    }
+
+    /// Whether it is about this client.
+    #[must_use]
+    pub fn concerns(&self, client: &super::Identity) -> bool {
+        (self.principal == client.principal || self.principal == "User:*") && (self.host == client.host || self.host == WILDCARD)
+    }
+
+    /// Whether it decides about this operation. Only an ACL that allows implies others: who may not read may still describe.
+    #[must_use]
+    pub fn decides(&self, operation: Operation) -> bool {
+        use Operation as Op;
+        let is_implied = matches!(
+            (self.operation, operation),
+            (Op::Read | Op::Write | Op::Delete | Op::Alter, Op::Describe) | (Op::AlterConfigs, Op::DescribeConfigs)
+        );
+        self.operation == operation || self.operation == Op::All || (self.allows && is_implied)
+    }
+}
+
+/// `allow User:shop to write topic orders`, `deny User:* to read group pack* from 10.0.0.7`.
+impl fmt::Display for Acl {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let verb = if self.allows { "allow" } else { "deny" };
+        let operation = if self.operation == Operation::All { "do everything with" } else { self.operation.word() };
+        let star = if self.is_prefixed { WILDCARD } else { "" };
+        write!(f, "{verb} {} to {operation} {}{star}", self.principal, self.kind.named(&self.name))?;
+        if self.host == WILDCARD { Ok(()) } else { write!(f, " from {}", self.host) }
+    }
+}
+
+/// How the name of a filter is compared (Kafka's `PatternType`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum NameMatch {
+    /// ACLs with that very name, prefixed or not.
+    #[default]
+    Any,
+    /// All ACLs that are about the resource of that name.
+    Covering,
+    Literal,
+    Prefixed,
+}
+
+/// Selects ACLs. What is `None` may be anything.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct AclFilter {
+    pub kind: Option<ResourceKind>,
+    pub name: Option<String>,
+    pub name_match: NameMatch,
+    pub principal: Option<String>,
+    pub host: Option<String>,
+    pub operation: Option<Operation>,
+    pub allows: Option<bool>,
+}
+
+impl AclFilter {
+    /// Selects this ACL alone.
+    #[must_use]
+    pub fn of(acl: Acl) -> Self {
+        Self {
+            kind: Some(acl.kind),
+            name: Some(acl.name),
+            name_match: if acl.is_prefixed { NameMatch::Prefixed } else { NameMatch::Literal },
+            principal: Some(acl.principal),
+            host: Some(acl.host),
+            operation: Some(acl.operation),
+            allows: Some(acl.allows),
+        }
+    }
+
+    #[must_use]
+    pub fn selects(&self, acl: &Acl) -> bool {
+        fn fits<T: PartialEq>(wanted: Option<&T>, found: &T) -> bool {
+            wanted.is_none_or(|wanted| wanted == found)
+        }
+        let has_name = match self.name_match {
+            NameMatch::Covering => self.name.as_ref().is_none_or(|name| acl.covers(acl.kind, name)),
+            NameMatch::Literal if acl.is_prefixed => false,
+            NameMatch::Prefixed if !acl.is_prefixed => false,
+            NameMatch::Any | NameMatch::Literal | NameMatch::Prefixed => fits(self.name.as_ref(), &acl.name),
+        };
+        has_name
+            && fits(self.kind.as_ref(), &acl.kind)
+            && fits(self.principal.as_ref(), &acl.principal)
+            && fits(self.host.as_ref(), &acl.host)
+            && fits(self.operation.as_ref(), &acl.operation)
+            && fits(self.allows.as_ref(), &acl.allows)
+    }
+}

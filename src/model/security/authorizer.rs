@@ -1,0 +1,109 @@
+//! Whether a client may do something.
+//!
+//! 1. A super user may do everything.
+//! 2. An ACL that denies wins over all that allow, however exact they are.
+//! 3. Else one that allows is enough.
+//! 4. Else it is denied, unless `allow.everyone.if.no.acl.found` is set and the resource has no ACL at all, for whomever.
+//!
+//! Source: KIP-801; Kafka's `StandardAuthorizerData`. `tests/machines/authorizer` compares its decisions with these.
+
+use super::{Acl, CLUSTER_NAME, Identity, Operation, ResourceKind, WILDCARD};
+use crate::config::BrokerConfig;
+use crate::sorted::SortedSet;
+
+/// The ACLs of a cluster.
+pub type Acls = SortedSet<Acl>;
+
+/// What a server's configuration says about a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// There is no authorizer, or it is a super user.
+    Unchecked,
+    ByAcls,
+    /// As well, and it may use the resources that have none.
+    ByAclsIfAny,
+}
+
+impl Access {
+    #[must_use]
+    pub fn of(config: &BrokerConfig, client: &Identity) -> Self {
+        // Semicolons, since the name in a certificate has commas.
+        let is_super = config.super_users.split(';').any(|user| user.trim() == client.principal);
+        if is_super || !config.has_authorizer() {
+            Self::Unchecked
+        } else if config.allow_everyone {
+            Self::ByAclsIfAny
+        } else {
+            Self::ByAcls
+        }
+    }
+}
+
+impl BrokerConfig {
+    #[must_use]
+    pub fn has_authorizer(&self) -> bool {
+        !self.authorizer.is_empty()
+    }
+}
+
+/// What one client may do.
+#[derive(Clone, Copy, Debug)]
+pub struct Rights<'a> {
+    pub client: &'a Identity,
+    pub access: Access,
+    pub acls: &'a Acls,
+}
+
+impl<'a> Rights<'a> {
+    #[must_use]
+    pub fn new(client: &'a Identity, config: &BrokerConfig, acls: &'a Acls) -> Self {
+        Self { client, access: Access::of(config, client), acls }
+    }
+
+    #[must_use]
+    pub fn may(&self, operation: Operation, kind: ResourceKind, name: &str) -> bool {
+        if self.access == Access::Unchecked {
+            return true;
+        }
+        let (mut has_acls, mut is_allowed) = (false, false);
+        for acl in self.acls.iter().filter(|acl| acl.covers(kind, name)) {
+            has_acls = true;
+            if acl.concerns(self.client) && acl.decides(operation) {
+                if !acl.allows {
+                    return false;
+                }
+                is_allowed = true;
+            }
+        }
+        is_allowed || (!has_acls && self.access == Access::ByAclsIfAny)
+    }
+
+    #[must_use]
+    pub fn may_on_cluster(&self, operation: Operation) -> bool {
+        self.may(operation, ResourceKind::Cluster, CLUSTER_NAME)
+    }
+
+    /// Whether there is any name for which it may. Source: `Authorizer.authorizeByResourceType` (KIP-679).
+    #[must_use]
+    pub fn may_on_some(&self, operation: Operation, kind: ResourceKind) -> bool {
+        // Kafka tries this very name, to find super users and resources without ACLs.
+        if self.may(operation, kind, "hardcode") {
+            return true;
+        }
+        let is_own =
+            |acl: &&Acl| acl.kind == kind && acl.concerns(self.client) && [operation, Operation::All].contains(&acl.operation);
+        let (allowing, denying): (Vec<&Acl>, Vec<&Acl>) = self.acls.iter().filter(is_own).partition(|acl| acl.allows);
+        let is_for_all = |acl: &Acl| !acl.is_prefixed && acl.name == WILDCARD;
+        let outweighs = |deny: &Acl, allow: &Acl| match deny.is_prefixed {
+            true => !is_for_all(allow) && allow.name.starts_with(&deny.name),
+            false => is_for_all(deny) || (!allow.is_prefixed && allow.name == deny.name),
+        };
+        allowing.iter().any(|allow| !denying.iter().any(|deny| outweighs(deny, allow)))
+    }
+
+    /// The ACL that denies it, if that is the reason.
+    #[must_use]
+    pub fn denied_by(&self, operation: Operation, kind: ResourceKind, name: &str) -> Option<&'a Acl> {
+        self.acls.iter().find(|acl| !acl.allows && acl.covers(kind, name) && acl.concerns(self.client) && acl.decides(operation))
+    }
+}

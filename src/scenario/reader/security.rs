@@ -1,0 +1,264 @@
+//! Reads `[[users]]`, `[[certificates]]`, the users of clients, and the faults and admin commands about them.
+
+use crate::config::{BrokerConfig, Owner, nearest};
+use crate::ids::ProcessId;
+use crate::protocol::{
+    AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest, DescribeAclsRequest, Request,
+};
+use crate::scenario::changes::overlay::TableOverlay;
+use crate::scenario::changes::settings::{Given, Settings};
+use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
+use crate::scenario::format::document::{KeyItem, ReadTable};
+use crate::scenario::format::security_tables::{CERTIFICATE, USER};
+use crate::scenario::mistake::{Mistake, Read};
+use crate::scenario::parts::fault_model::FaultAction;
+use crate::scenario::parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
+use crate::scenario::reader::client_names::names_of;
+use crate::scenario::reader::scope::NamesInScope;
+use crate::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WILDCARD, principal_of};
+
+const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+const NAME_MAX: usize = 64;
+/// How far from the start of a run a certificate may begin or end: a hundred years.
+const VALIDITY_MAX: i64 = 100 * Validity::USUAL_US;
+
+/// Reads `[[users]]`, and lets the servers judge by their rights.
+pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, config: &mut BrokerConfig) -> Read<Vec<UserSpec>> {
+    let mut users: Vec<UserSpec> = Vec::new();
+    for table in root.tables("users", &USER)? {
+        let item = table.need("name");
+        let name = user_name(&item, item.text()?)?;
+        if users.iter().any(|user| user.name == name) {
+            return Err(item.bad(format!("there are two users named `{name}`")));
+        }
+        let given = settings.of_security("user", name);
+        refuse_key(&given, "name")?;
+        let over = TableOverlay::new(&USER, Some(&table), "", &given)?;
+        let mut acls = over.or("may", Vec::new(), |item| rights(item, name, true))?;
+        acls.extend(over.or("may-not", Vec::new(), |item| rights(item, name, false))?);
+        let user = UserSpec { name: name.to_owned(), is_super: over.or("super", false, |item| item.truth())?, acls };
+        table.close();
+        if user.is_super && name == WILDCARD {
+            return Err(item.bad("`super.users` has no wildcard").help("may = [\"all topic *\", \"all group *\"]"));
+        }
+        if user.is_super {
+            let separator = if config.super_users.is_empty() { "" } else { ";" };
+            config.super_users = format!("{}{separator}{}", config.super_users, principal_of(name));
+        }
+        users.push(user);
+    }
+    if !users.is_empty() && !config.has_authorizer() {
+        AUTHORIZER.clone_into(&mut config.authorizer);
+    }
+    Ok(users)
+}
+
+fn refuse_key(settings: &[Given<'_>], key: &str) -> Read<()> {
+    let found = settings.iter().find(|given| given.key == key);
+    found.map_or(Ok(()), |given| Err(given.bad_key(format!("`{key}` cannot be changed by a setting"))))
+}
+
+/// Whether a scenario can have a user of this name. A served cluster names files after its users.
+#[must_use]
+pub fn is_user_name(name: &str) -> bool {
+    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.');
+    name.starts_with(|letter: char| letter.is_ascii_alphabetic()) && name.chars().all(is_legal) && name.len() <= NAME_MAX
+}
+
+fn user_name<'n>(item: &KeyItem<'_>, name: &'n str) -> Read<&'n str> {
+    if name == WILDCARD || is_user_name(name) {
+        return Ok(name);
+    }
+    let wrong = item.bad(format!("`{name}` is not a valid name of a user"));
+    Err(wrong.help(format!("a name is a letter, then letters, digits, `_`, `-` and `.`, at most {NAME_MAX}; without `User:`")))
+}
+
+fn rights(item: &KeyItem<'_>, user: &str, allows: bool) -> Read<Vec<Acl>> {
+    let items = if item.text().is_ok() { vec![item.clone()] } else { item.items()? };
+    let mut acls = Vec::new();
+    for item in &items {
+        for text in item.text()?.split(';').filter(|text| !text.trim().is_empty()) {
+            acls.extend(right(item, &text.split_whitespace().collect::<Vec<_>>(), user, allows)?);
+        }
+    }
+    Ok(acls)
+}
+
+/// `read,describe group pack* from 10.0.0.7`: an ACL for each operation.
+fn right(item: &KeyItem<'_>, words: &[&str], user: &str, allows: bool) -> Read<Vec<Acl>> {
+    let (words, host) = match words {
+        [words @ .., "from", host] => (words, *host),
+        _ => (words, WILDCARD),
+    };
+    let (operations, kind, name) = match *words {
+        [operations, "cluster"] => (operations, "cluster", CLUSTER_NAME),
+        [operations, kind, name] if kind != "cluster" => (operations, kind, name),
+        _ => {
+            let help = "write \"write topic orders\", \"read group pack*\" or \"create cluster\"";
+            return Err(item.bad(format!("`{}` is no right", words.join(" "))).help(help));
+        }
+    };
+    let kinds = ResourceKind::VALUES.iter().map(|kind| kind.word());
+    let kind = ResourceKind::from_word(kind).ok_or_else(|| unknown(item, "kind of resource", kind, kinds))?;
+    let (name, is_prefixed) =
+        name.strip_suffix(WILDCARD).filter(|prefix| !prefix.is_empty()).map_or((name, false), |prefix| (prefix, true));
+    if (is_prefixed || name != WILDCARD) && name.contains(WILDCARD) {
+        return Err(item.bad("Kafka has a wildcard only at the end of a name"));
+    }
+    let known = || kind.operations().iter().copied().chain([Operation::All]);
+    let acl = |word: &str| {
+        let operation = known().find(|operation| operation.word() == word);
+        let operation = operation
+            .ok_or_else(|| unknown(item, &format!("operation on a {}", kind.word()), word, known().map(Operation::word)))?;
+        Ok(Acl {
+            kind,
+            name: name.to_owned(),
+            is_prefixed,
+            principal: principal_of(user),
+            host: host.to_owned(),
+            operation,
+            allows,
+        })
+    };
+    operations.split(',').map(acl).collect()
+}
+
+fn unknown<'w>(item: &KeyItem<'_>, what: &str, word: &str, known: impl Iterator<Item = &'w str> + Clone) -> Mistake {
+    item.bad(format!("`{word}` is no {what}")).help(advice(word, known))
+}
+
+fn advice<'w>(word: &str, known: impl Iterator<Item = &'w str> + Clone) -> String {
+    match nearest(word, known.clone()) {
+        Some(near) => format!("did you mean `{near}`?"),
+        None if known.clone().next().is_none() => "the scenario has no [[users]]".to_owned(),
+        None => format!("there are {}", known.map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")),
+    }
+}
+
+impl NamesInScope {
+    fn user_names(&self) -> impl Iterator<Item = &str> + Clone {
+        self.users.iter().filter(|user| user.can_log_in()).map(|user| user.name.as_str())
+    }
+
+    fn user(&self, item: &KeyItem<'_>) -> Read<String> {
+        let name = item.text()?;
+        self.user_names()
+            .find(|known| *known == name)
+            .map(str::to_owned)
+            .ok_or_else(|| unknown(item, "user", name, self.user_names()))
+    }
+
+    fn holders(&self, item: &KeyItem<'_>) -> Read<Vec<Holder>> {
+        let word = item.text()?;
+        let is_meant = |server: &ProcessId| match word {
+            "servers" => true,
+            "brokers" => matches!(server, ProcessId::Broker(_)),
+            "controllers" => self.controllers.contains(server),
+            _ => server.to_string() == word,
+        };
+        let servers: Vec<Holder> = self.servers().filter(is_meant).map(Holder::Server).collect();
+        if !servers.is_empty() {
+            return Ok(servers);
+        }
+        let help = "write a server such as b1, `brokers`, `controllers`, `servers`, or one of [[users]]";
+        let user = self.user(item).map_err(|_| item.bad(format!("`{word}` is neither a server nor a user")).help(help))?;
+        Ok(vec![Holder::User(user)])
+    }
+}
+
+/// Reads `[[certificates]]`, and the `user` of each client.
+pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<Security> {
+    let mut certificates: Vec<(Holder, Validity)> = Vec::new();
+    for table in root.tables("certificates", &CERTIFICATE)? {
+        let of = table.need("of");
+        let given = settings.of_security("certificate", of.text()?);
+        refuse_key(&given, "of")?;
+        let over = TableOverlay::new(&CERTIFICATE, Some(&table), "", &given)?;
+        let bound = |item: &KeyItem<'_>| {
+            let us = item.shift()?;
+            if us.abs() <= VALIDITY_MAX { Ok(us) } else { Err(item.bad(format!("`{}` must be within 100 years", item.key))) }
+        };
+        let validity = Validity {
+            from_us: over.or("from", -Validity::USUAL_US, bound)?,
+            until_us: over.or("until", Validity::USUAL_US, bound)?,
+        };
+        table.close();
+        if validity.from_us >= validity.until_us {
+            return Err(table.bad("`until` of a certificate must be later than `from`"));
+        }
+        // A later table overrides an earlier one: all brokers first, then one of them.
+        for holder in scope.holders(&of)? {
+            certificates.retain(|(other, _)| *other != holder);
+            certificates.push((holder, validity));
+        }
+    }
+    Ok(Security { users: scope.users.clone(), clients: users_of_clients(root, scope, settings)?, certificates })
+}
+
+fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<Vec<(ProcessId, String)>> {
+    let mut clients = Vec::new();
+    let lists = [
+        ("producers", &PRODUCER, Some(Owner::Producer)),
+        ("consumers", &CONSUMER, Some(Owner::Consumer)),
+        ("services", &SERVICE, None),
+    ];
+    // Each command of a long session reads its text again.
+    let is_needed = !scope.users.is_empty() || !settings.is_empty() || root.source.text.contains("user");
+    for (list, spec, owner) in lists.into_iter().filter(|_| is_needed) {
+        for table in root.tables(list, spec)? {
+            let id = table.need("id").text()?;
+            for name in if list == "consumers" { names_of(&table, id)? } else { vec![id.to_owned()] } {
+                let given =
+                    owner.into_iter().flat_map(|owner| [id, &name].into_iter().flat_map(move |name| settings.of(owner, name)));
+                let given: Vec<Given<'_>> = given.filter(|given| given.key == "user").collect();
+                let user = TableOverlay::new(spec, Some(&table), "", &given)?.get("user", |item| scope.user(item))?;
+                clients.extend(scope.process_named(&name).zip(user));
+            }
+        }
+    }
+    Ok(clients)
+}
+
+/// Reads the action `revoke`, `change-password` or `renew-certificate` of a fault.
+pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
+    let written = item.text()?;
+    let (fault, text) = match item.key {
+        "change-password" => (SecurityFault::ChangePassword(scope.user(item)?), format!("change the password of {written}")),
+        "renew-certificate" => {
+            (SecurityFault::RenewCertificates(scope.holders(item)?), format!("renew the certificate of {written}"))
+        }
+        _ => {
+            let words: Vec<&str> = written.split_whitespace().collect();
+            let Some((user, words)) = words.split_first().filter(|(_, words)| words.len() > 1) else {
+                return Err(item.bad("`revoke` needs a user and a right").help("revoke = \"shop write topic orders\""));
+            };
+            let acls = right(item, words, user_name(item, user)?, true)?;
+            // It would delete nothing, and at its end give a right that there never was.
+            let is_given = |acl: &Acl| scope.users.iter().any(|user| user.acls.contains(acl));
+            if let Some(missing) = acls.iter().find(|acl| !is_given(acl)) {
+                let help = "name a right as `may` has it; [[admin]] can delete any ACL, or create one that denies";
+                return Err(item.bad(format!("[[users]] has no ACL \"{missing}\"")).help(help));
+            }
+            (SecurityFault::Revoke(acls), format!("revoke the right of {user} to {}", words.join(" ")))
+        }
+    };
+    Ok((FaultAction::Security(fault), text))
+}
+
+/// Reads a command of `[[admin]]`; `None` if it is about something else.
+pub(in crate::scenario) fn admin_request(item: &KeyItem<'_>, words: &[&str]) -> Read<Option<Request>> {
+    Ok(Some(match *words {
+        [verb @ ("allow" | "deny"), user, ref words @ ..] if words.len() > 1 => {
+            CreateAclsRequest { acls: right(item, words, user_name(item, user)?, verb == "allow")? }.into()
+        }
+        [verb @ ("remove-allow" | "remove-deny"), user, ref words @ ..] if words.len() > 1 => {
+            let acls = right(item, words, user_name(item, user)?, verb == "remove-allow")?;
+            DeleteAclsRequest { filters: acls.into_iter().map(AclFilter::of).collect() }.into()
+        }
+        ["list-acls"] => DescribeAclsRequest::default().into(),
+        ["delete-password", user] => {
+            AlterUserScramCredentialsRequest { changes: CredentialChange::all(user_name(item, user)?, None) }.into()
+        }
+        _ => return Ok(None),
+    }))
+}

@@ -1,0 +1,305 @@
+//! Who is at the other end of a connection: certificates, logins, and the faults about them.
+//!
+//! The handshakes of TLS and SASL are no messages here. They happen when a server reads the first request of a connection: each end
+//! judges the certificate of the other by its own wall clock, and then the broker gets the login together with the request. A refusal
+//! closes the connection, and for the client it is one that never came about.
+//!
+//! Invariant: a connection is judged once. It outlives the certificates and the password that it began with, unless
+//! `connections.max.reauth.ms` asks for the password again.
+//!
+//! Kafka differs: its Java clients report a refusal to their application, which mostly ends. The clients here try again, as librdkafka's
+//! do. Servers and the operator need no password and may do everything. A refused certificate is delayed like a refused password.
+
+use std::sync::Arc;
+
+use super::faults::FaultTask;
+use super::inputs::WorldInput;
+use super::network::Flight;
+use super::process::ProcessIndex;
+use super::retransmission::Way;
+use super::world::World;
+use crate::context::Command;
+use crate::controller::records::MetadataRecord;
+use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, NetworkFact, WorldFact};
+use crate::ids::{ProcessId, Step};
+use crate::protocol::{AlterUserScramCredentialsRequest, CreateAclsRequest, CredentialChange, DeleteAclsRequest};
+use crate::scenario::{Holder, Scenario, Security, SecurityFault, Validity};
+use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanism, Secret};
+use crate::time::{Duration, Instant, Timestamp, Trail};
+use tribunal_model::sorted::{SortedMap, SortedSet};
+
+/// From so many sessions on those of closed connections are looked for.
+const SESSIONS_KEPT: usize = 256;
+
+/// The security of a world. Most have none.
+#[derive(Clone, Debug)]
+pub(super) struct Handshakes {
+    spec: Arc<Security>,
+    /// What the operator's clock shows at the start, in µs after [`Timestamp::RUN_START`]. Certificates are dated by it.
+    start_us: i64,
+    certificates: SortedMap<Holder, Validity>,
+    /// The passwords that clients have, where they are not the first ones.
+    passwords: SortedMap<String, Secret>,
+    sessions: SortedMap<ConnectionNumber, Session>,
+    sweep_at: usize,
+    /// Who has refused whose certificate, since both were connected last.
+    refusals: SortedSet<(ProcessIndex, ProcessIndex)>,
+}
+
+#[derive(Clone, Debug)]
+struct Session {
+    /// `None` for a server and the operator.
+    peer: Option<Arc<Peer>>,
+    /// When a simulated client has to show its password again.
+    ends: Option<Instant>,
+    is_refused: bool,
+    /// Its connection was gone at the last sweep. Requests of it may have waited in an inbox then.
+    is_stale: bool,
+}
+
+/// A request that its server does not read, since the connection was refused.
+pub(super) struct Refused;
+
+/// The records that the metadata log of a scenario begins with.
+pub(super) fn first_records(security: &Security) -> Vec<MetadataRecord> {
+    let with_password = security.users.iter().filter(|user| user.can_log_in());
+    let passwords = with_password.flat_map(|user| CredentialChange::all(&user.name, Some(Secret::FIRST)));
+    let acls = security.users.iter().flat_map(|user| &user.acls).map(|acl| MetadataRecord::Acl(Arc::new(acl.clone()), true));
+    passwords.map(MetadataRecord::Credential).chain(acls).collect()
+}
+
+impl Handshakes {
+    pub(super) fn of(scenario: &Scenario) -> Option<Box<Self>> {
+        let cluster = &scenario.cluster;
+        let has_authorizer = cluster.config.has_authorizer() || cluster.servers.iter().any(|server| server.config.has_authorizer());
+        if !has_authorizer
+            && scenario.security.certificates.is_empty()
+            && !scenario.faults.iter().any(|fault| fault.action.is_of_security())
+        {
+            return None;
+        }
+        let operator = scenario.clocks.iter().rfind(|clock| clock.process == scenario.admin.process);
+        Some(Box::new(Self {
+            spec: Arc::new(scenario.security.clone()),
+            start_us: operator.map_or(0, |clock| clock.offset_us),
+            certificates: scenario.security.certificates.iter().cloned().collect(),
+            passwords: SortedMap::new(),
+            sessions: SortedMap::new(),
+            sweep_at: SESSIONS_KEPT,
+            refusals: SortedSet::new(),
+        }))
+    }
+
+    fn user_of(&self, client: ProcessId) -> Option<&String> {
+        self.spec.clients.iter().find(|(process, _)| *process == client).map(|(_, user)| user)
+    }
+
+    fn holder_of(&self, process: ProcessId) -> Option<Holder> {
+        match process {
+            ProcessId::Client(_) => self.user_of(process).cloned().map(Holder::User),
+            _ => Some(Holder::Server(process)),
+        }
+    }
+
+    fn dated(&self, since_start_us: i64) -> Timestamp {
+        Timestamp(Timestamp::RUN_START.0.saturating_add(self.start_us.saturating_add(since_start_us).div_euclid(1_000)))
+    }
+
+    fn password_of(&self, user: &str) -> Secret {
+        self.passwords.get(user).copied().unwrap_or(Secret::FIRST)
+    }
+
+    /// How a simulated client says who it is.
+    fn login_of(&self, client: ProcessId, name: &str) -> Peer {
+        let user = self.user_of(client);
+        let login = match user {
+            None => Login::Anonymous,
+            Some(user) if self.certificates.contains_key(&Holder::User(user.clone())) => Login::Certificate,
+            Some(user) => Login::Password(ScramMechanism::Sha512, self.password_of(user)),
+        };
+        Peer { identity: Arc::new(Identity::of_user(user.map_or(ANONYMOUS, String::as_str), name)), login: Some(login) }
+    }
+}
+
+fn secret_of(fault: FaultIndex) -> Secret {
+    Secret(Secret::FIRST.0 + 1 + u32::from(fault.0))
+}
+
+impl World {
+    /// Lets the end of each certificate be an event.
+    pub(super) fn schedule_expiries(&mut self) {
+        let Some(spec) = self.handshakes.as_ref().map(|handshakes| Arc::clone(&handshakes.spec)) else { return };
+        for (number, (_, validity)) in (0..).zip(&spec.certificates) {
+            let at = Instant(u64::try_from(validity.until_us).unwrap_or(0));
+            self.schedule_fault(at, FaultTask::Expire(number));
+        }
+    }
+
+    pub(super) fn expire_certificate(&mut self, number: u32) {
+        let Some(handshakes) = &self.handshakes else { return };
+        let Some((holder, validity)) = handshakes.spec.certificates.get(number as usize) else { return };
+        // Unless it was renewed in time.
+        if handshakes.certificates.get(holder) == Some(validity) {
+            let process = if let Holder::Server(server) = holder { *server } else { ProcessId::World };
+            let fact = WorldFact::CertificateExpired { holder: Arc::new(holder.to_string()) };
+            self.emit(process, Trail::NONE, fact);
+        }
+    }
+
+    /// A server is about to read a request. Returns its client, if the server is to judge it.
+    pub(super) fn shake_hands(&mut self, flight: &Flight) -> Result<Option<Arc<Peer>>, Refused> {
+        let Some(handshakes) = &self.handshakes else { return Ok(None) };
+        let known = handshakes.sessions.get(&flight.connection);
+        if let Some(session) = known.filter(|session| !session.is_refused && session.ends.is_none_or(|ends| self.now < ends)) {
+            return Ok(session.peer.clone());
+        }
+        let (is_new, was_refused) = (known.is_none(), known.is_some_and(|session| session.is_refused));
+        let refusal = if is_new { self.judge_certificates(flight) } else { None };
+        if let Some(cause) = refusal {
+            self.refuse_connection(flight.connection, cause);
+        }
+        if was_refused || refusal.is_some() {
+            self.drop_message(flight, DropReason::Closed, None);
+            return Err(Refused);
+        }
+        let client = self.id(flight.from);
+        let is_judged = matches!(client, ProcessId::Client(_)) && flight.from != self.setup.admin();
+        let peer = self
+            .handshakes
+            .as_ref()
+            .filter(|_| is_judged)
+            .map(|all| Arc::new(all.login_of(client, self.setup.name_at(flight.from))));
+        let has_password = peer.as_ref().is_some_and(|peer| matches!(peer.login, Some(Login::Password(..))));
+        let lasts = self
+            .setup
+            .server_config(flight.to)
+            .map(|config| config.max_reauth)
+            .filter(|lasts| has_password && *lasts > Duration::ZERO);
+        self.begin_session(flight.connection, peer.clone(), lasts.map(|lasts| self.now.plus(lasts)));
+        Ok(peer)
+    }
+
+    /// The server has the login of a connection, and its later requests come without.
+    pub(super) fn note_login(&mut self, connection: ConnectionNumber, peer: &Peer) {
+        if let Some(session) =
+            self.handshakes.as_mut().and_then(|all| all.sessions.get_mut(&connection)).filter(|_| peer.login.is_some())
+        {
+            session.peer = Some(Arc::new(Peer { identity: Arc::clone(&peer.identity), login: None }));
+        }
+    }
+
+    fn begin_session(&mut self, connection: ConnectionNumber, peer: Option<Arc<Peer>>, ends: Option<Instant>) {
+        let Some(all) = &mut self.handshakes else { return };
+        if all.sessions.len() >= all.sweep_at {
+            all.sessions
+                .retain(|number, session| self.network.get(*number).is_some() || !std::mem::replace(&mut session.is_stale, true));
+            let open = all.sessions.values().filter(|session| !session.is_stale).count();
+            all.sweep_at = all.sessions.len() + open.max(SESSIONS_KEPT);
+        }
+        all.sessions.insert(connection, Session { peer, ends, is_refused: false, is_stale: false });
+    }
+
+    /// Returns the event of a refusal, if there is one.
+    fn judge_certificates(&mut self, flight: &Flight) -> Option<Step> {
+        // The server shows its certificate first.
+        for (judge, judged) in [(flight.from, flight.to), (flight.to, flight.from)] {
+            let holder = self.handshakes.as_ref()?.holder_of(self.id(judged));
+            let Some(((from, until), holder)) = holder.and_then(|holder| Some((self.validity_of(&holder)?, holder))) else {
+                continue;
+            };
+            let now = self.slots[judge].clock.wall(self.now);
+            if (from..=until).contains(&now) {
+                continue;
+            }
+            let off_ms = now.0.saturating_sub(if now < from { from.0 } else { until.0 });
+            let is_repeated = !self.handshakes.as_mut()?.refusals.insert((judge, judged));
+            let fact = NetworkFact::CertificateRefused {
+                peer: self.id(judged),
+                holder: Arc::new(holder.to_string()),
+                off_ms,
+                is_repeated,
+            };
+            return Some(self.emit(self.id(judge), Trail { cause: flight.sent, origin: flight.origin }, fact));
+        }
+        let pair = [(flight.from, flight.to), (flight.to, flight.from)];
+        self.handshakes.as_mut()?.refusals.retain(|refusal| !pair.contains(refusal));
+        None
+    }
+
+    /// Closes a connection whose certificate or password was refused in the event `cause`.
+    pub(super) fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step) {
+        let refused = Session { peer: None, ends: None, is_refused: true, is_stale: false };
+        self.handshakes.iter_mut().for_each(|all| drop(all.sessions.insert(number, refused.clone())));
+        let Some(connection) = self.network.get_mut(number) else { return };
+        // Else a client with a wrong password would keep the broker busy (KIP-306).
+        let delay = self.setup.server_config(connection.server).map_or(Duration::ZERO, |config| config.failed_authentication_delay);
+        let last_arrival = connection.last_arrival(Way::Responses);
+        *last_arrival = self.now.plus(delay).max(*last_arrival);
+        self.close_by_server(number, cause, CloseReason::Refused);
+    }
+
+    pub(super) fn begin_security_fault(&mut self, fault: FaultIndex, action: &SecurityFault, trail: Trail) {
+        let request = match action {
+            SecurityFault::Revoke(acls) => DeleteAclsRequest { filters: acls.iter().cloned().map(AclFilter::of).collect() }.into(),
+            SecurityFault::ChangePassword(user) => {
+                AlterUserScramCredentialsRequest { changes: CredentialChange::all(user, Some(secret_of(fault))) }.into()
+            }
+            SecurityFault::RenewCertificates(holders) => {
+                let from_us = i64::try_from(self.now.0).unwrap_or(i64::MAX);
+                let validity = Validity { from_us, until_us: from_us.saturating_add(Validity::USUAL_US) };
+                for holder in holders {
+                    self.handshakes.iter_mut().for_each(|all| _ = all.certificates.insert(holder.clone(), validity));
+                    self.emit(ProcessId::World, trail, WorldFact::CertificateRenewed { holder: Arc::new(holder.to_string()) });
+                    self.faults.add_impact(Some(fault), |impact| impact.orders += 1);
+                }
+                return;
+            }
+        };
+        self.give_order(fault, Command::Ask(request));
+    }
+
+    pub(super) fn end_security_fault(&mut self, fault: FaultIndex, action: &SecurityFault) {
+        match action {
+            SecurityFault::Revoke(acls) => self.give_order(fault, Command::Ask(CreateAclsRequest { acls: acls.clone() }.into())),
+            SecurityFault::ChangePassword(user) => {
+                self.handshakes.iter_mut().for_each(|all| _ = all.passwords.insert(user.clone(), secret_of(fault)));
+            }
+            SecurityFault::RenewCertificates(_) => {}
+        }
+    }
+
+    /// Says who the client of a connection from outside is. Its host has made the handshakes; the broker gets `login` with the next
+    /// request, and closes the connection if it is wrong.
+    pub fn log_in(&mut self, connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login>) {
+        if self.handshakes.is_some() {
+            self.outside.inputs.note(|| WorldInput::LogIn { connection, identity: Arc::clone(&identity), login });
+            self.begin_session(connection, Some(Arc::new(Peer { identity, login })), None);
+        }
+    }
+
+    /// The users and the first certificates; `None` in a cluster without security.
+    #[must_use]
+    pub fn security(&self) -> Option<&Security> {
+        self.handshakes.as_ref().map(|all| &*all.spec)
+    }
+
+    /// The password that the clients of a user have now. The cluster may have another one.
+    #[must_use]
+    pub fn password_of(&self, user: &str) -> Secret {
+        self.handshakes.as_ref().map_or(Secret::FIRST, |all| all.password_of(user))
+    }
+
+    /// The first and the last time at which the present certificate is valid; `None` if the scenario says nothing about it.
+    #[must_use]
+    pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
+        let all = self.handshakes.as_ref()?;
+        all.certificates.get(holder).map(|validity| (all.dated(validity.from_us), all.dated(validity.until_us)))
+    }
+
+    /// What the wall clock of a process shows; without one, that of the operator.
+    #[must_use]
+    pub fn wall_of(&self, process: Option<ProcessId>) -> Timestamp {
+        let index = process.map_or_else(|| self.setup.admin(), |process| self.index_of(process));
+        self.slots[index].clock.wall(self.now)
+    }
+}

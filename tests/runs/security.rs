@@ -1,0 +1,135 @@
+//! Users, rights, passwords and certificates in whole runs. The single decisions of the authorizer are in `machines/authorizer`, and what
+//! real clients are told is in `clients/security`.
+#![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
+
+use tribunal::check::{Checks, Status};
+use tribunal::event::{ControllerFact, Event, Fact, NetworkFact, WorldFact};
+use tribunal::scenario::Scenario;
+use tribunal::trace::cause;
+use tribunal::trial::{Outcome, Trial};
+
+/// The shop sends ten orders from 2 s to 7 s, and the packer reads them.
+const SHOP: &str = r#"
+name = "shop"
+duration = "11s"
+luck = "none"
+edition = 2
+profile = "fast"
+cluster = { brokers = 3 }
+topics = [{ name = "orders", assignment = [[1, 2]] }]
+users = [{ name = "shop", may = ["write topic orders"] }, { name = "packer", may = ["read topic ord*", "read group packers"] }]
+producers = [{ id = "p1", user = "shop", topic = "orders", load = { from = "2s", until = "7s", rate = 2 } }]
+consumers = [{ id = "c1", user = "packer", group = "packers", topics = ["orders"], config = { "auto.offset.reset" = "earliest" } }]
+"#;
+
+fn scenario(more: &str, settings: &[(&str, &str)]) -> Scenario {
+    let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
+    let read = Scenario::read(&format!("{SHOP}{more}"), "shop.toml").and_then(|scenario| scenario.with_settings(&settings));
+    read.unwrap_or_else(|mistake| panic!("{mistake}"))
+}
+
+/// Also asserts that nothing is violated that is promised.
+fn run(more: &str, settings: &[(&str, &str)]) -> Outcome {
+    let scenario = scenario(more, settings);
+    let outcome = Trial::of(&scenario).run(1);
+    let failures: Vec<_> = tribunal::trial::failures(&scenario, &outcome.checks).collect();
+    assert!(failures.is_empty(), "{failures:#?}");
+    outcome
+}
+
+fn acked_and_processed(outcome: &Outcome) -> (u64, u64) {
+    (outcome.counts.acked, outcome.counts.processed)
+}
+
+fn first_refusal(outcome: &Outcome) -> Option<&Event> {
+    use NetworkFact::{AccessDenied, CertificateRefused, LoginRefused};
+    let is_refusal =
+        |event: &&Event| matches!(event.fact, Fact::Network(AccessDenied { .. } | LoginRefused { .. } | CertificateRefused { .. }));
+    outcome.events().iter().find(is_refusal)
+}
+
+fn refusal_is_explained_by(outcome: &Outcome, is_meant: impl Fn(&Fact) -> bool) -> bool {
+    let chain = cause::why(outcome.events(), first_refusal(outcome).expect("somebody is refused").step);
+    outcome.events().iter().any(|event| is_meant(&event.fact) && chain.contains(&event.step))
+}
+
+fn revoke(right: &str) -> String {
+    format!(r#"faults = [{{ at = "3.2s", revoke = "{right}", heal-after = "2s" }}]"#)
+}
+
+#[test]
+fn with_the_least_rights_nobody_is_refused() {
+    let outcome = run("", &[]);
+    assert_eq!((acked_and_processed(&outcome), first_refusal(&outcome)), ((10, 10), None));
+    for name in ["no-read-without-right", "refused-write-not-stored"] {
+        assert_eq!(outcome.check(name).expect("it is a check").status, Status::Ok);
+    }
+}
+
+#[test]
+fn each_right_is_needed_and_one_that_denies_wins() {
+    for (setting, expected) in [
+        (("user.shop.may", "describe topic orders"), (0, 0)),
+        (("user.shop.may", "write topic orders from p2"), (0, 0)),
+        (("user.packer.may", "read topic orders"), (10, 0)),
+        (("user.packer.may", "read group packers"), (10, 0)),
+        (("user.packer.may-not", "read topic o*"), (10, 0)),
+    ] {
+        assert_eq!(acked_and_processed(&run("", &[setting])), expected, "{setting:?}");
+    }
+}
+
+#[test]
+fn what_is_sent_without_a_right_is_gone_and_what_is_not_read_waits() {
+    let writes = run(&revoke("shop write topic orders"), &[]);
+    assert_eq!(acked_and_processed(&writes), (6, 6));
+    assert!(refusal_is_explained_by(&writes, |fact| {
+        matches!(fact, Fact::Controller(ControllerFact::AclChanged { is_created: false, .. }))
+    }));
+    assert_eq!(acked_and_processed(&run(&revoke("packer read topic ord*"), &[])), (10, 10));
+}
+
+/// Without the creation of ACLs the trace is that of brokers which let everybody in.
+#[test]
+fn the_checks_notice_a_broker_that_does_not_ask() {
+    let scenario = scenario("", &[]);
+    let mut checks = Checks::new(scenario.promises());
+    let outcome = Trial::of(&scenario).run(1);
+    let kept = outcome.events().iter().filter(|event| !matches!(event.fact, Fact::Controller(ControllerFact::AclChanged { .. })));
+    kept.for_each(|event| checks.observe(event));
+    let results = checks.finish();
+    let violated: Vec<&str> = results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect();
+    assert_eq!(violated, ["no-read-without-right", "refused-write-not-stored"]);
+}
+
+#[test]
+fn a_changed_password_matters_when_a_login_ends() {
+    let change = |end: &str| format!(r#"faults = [{{ at = "3.2s", change-password = "shop", {end} }}]"#);
+    let (never, short) = (change(r#"heal = "never""#), [("connections.max.reauth.ms", "200")]);
+    assert_eq!(first_refusal(&run(&never, &[])), None);
+    let refused = run(&never, &short);
+    assert_eq!(acked_and_processed(&refused), (3, 3));
+    assert!(refusal_is_explained_by(&refused, |fact| matches!(fact, Fact::Controller(ControllerFact::PasswordChanged { .. }))));
+    assert_eq!(acked_and_processed(&run(&change(r#"heal-after = "1s""#), &short)), (10, 10));
+}
+
+#[test]
+fn an_expired_certificate_matters_when_a_connection_is_made() {
+    for holder in ["b1", "shop"] {
+        let expires = format!("certificates = [{{ of = \"{holder}\", until = \"3s\" }}]\n");
+        assert_eq!(first_refusal(&run(&expires, &[])), None);
+        let restart = r#"{ at = "4.2s", crash = "b1", restart-after = "100ms" }"#;
+        let refused = run(&format!("{expires}faults = [{restart}]"), &[]);
+        assert!(refusal_is_explained_by(&refused, |fact| matches!(fact, Fact::World(WorldFact::CertificateExpired { .. }))));
+        let renewed = run(&format!("{expires}faults = [{{ at = \"2.5s\", renew-certificate = \"{holder}\" }}, {restart}]"), &[]);
+        assert_eq!((renewed.counts.acked, first_refusal(&renewed)), (10, None));
+    }
+}
+
+#[test]
+fn a_clock_that_is_behind_refuses_a_new_certificate() {
+    let new = "certificates = [{ of = \"b1\", from = \"-1min\" }]\n";
+    assert_eq!(run(new, &[]).counts.acked, 10);
+    let behind = run(&format!("{new}faults = [{{ at = \"1ms\", clock-jump = {{ process = \"p1\", by = \"-5min\" }} }}]"), &[]);
+    assert!(behind.counts.acked == 0 && first_refusal(&behind).is_some());
+}
