@@ -48,6 +48,18 @@ pub const PRACTICE: &[Excerpt] = &[
             line("12600.000,\"b3\" … TotalTimeMs,request=Produce\",50th"),
         ],
     ),
+    excerpt("20-revoked.txt", "run 20-who-may-read --steps", &[("fault: 4s revoke", "cannot read orders-0")]),
+    excerpt("20-no-id.txt", "run 20-who-may-read --steps", &[line("refuses p2"), line("send 1 to orders-0 failed")]),
+    excerpt(
+        "20-password.txt",
+        "run 20-who-may-read --steps",
+        &[line("changes the password of shop"), line("acknowledgement of send 4")],
+    ),
+    excerpt(
+        "20-reauth.txt",
+        "run 20-who-may-read --set connections.max.reauth.ms=1000 --steps",
+        &[line("sends Dave"), line("refuses the login")],
+    ),
     excerpt(
         "16-retry.txt",
         "run 16-one-bad-record",

@@ -176,4 +176,28 @@ pub(super) const READERS: &[Exhibit] = &[
             line("c1   ⇐ reads status-0"),
         ],
     ),
+    exhibit(
+        "a1",
+        "acked",
+        &[
+            line("certificate of b2 expires"),
+            line("acknowledgement of send 12 "),
+            line("fault: 8s"),
+            line("elects b2"),
+            line("b3   ! refuses the certificate"),
+            line("p1   ! refuses the certificate"),
+            line("k1   ! refuses the certificate"),
+        ],
+    ),
+    exhibit(
+        "a2",
+        "acked",
+        &[
+            line("changes the password"),
+            line("acknowledgement of send 12 "),
+            line("fault: 8s"),
+            line("elects b2"),
+            ("refuses the login", "retries 1 record"),
+        ],
+    ),
 ];
