@@ -127,7 +127,7 @@ impl ObservedGroup {
                 self.index(|_| true);
             }
             GroupFact::MemberLeft { member, .. } | GroupFact::MemberReconciled { member, .. } => {
-                self.index(|other| other == member)
+                self.index(|other| other == member);
             }
             GroupFact::GroupProtocolChanged { .. } => {}
             GroupFact::MemberJoined { member, .. } => {
