@@ -38,11 +38,22 @@ pub struct TraceStream {
     is_closed: bool,
 }
 
+/// A new file. One process may serve several clusters, each with a stream of its own.
+fn temporary_file() -> io::Result<(PathBuf, File)> {
+    for number in 0..=u16::MAX {
+        let path = std::env::temp_dir().join(format!("tribunal-{}-{number}.events", std::process::id()));
+        match File::options().read(true).write(true).create_new(true).open(&path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
+            opened => return Ok((path, opened?)),
+        }
+    }
+    Err(io::ErrorKind::AlreadyExists.into())
+}
+
 impl TraceStream {
     /// A stream that takes at most `bytes_max` bytes. Errors: the temporary file cannot be made.
     pub fn create(bytes_max: u64) -> io::Result<Self> {
-        let path = std::env::temp_dir().join(format!("tribunal-{}.events", std::process::id()));
-        let file = File::options().read(true).write(true).create(true).truncate(true).open(&path)?;
+        let (path, file) = temporary_file()?;
         Ok(Self {
             path,
             file: BufWriter::with_capacity(1 << 16, file),
