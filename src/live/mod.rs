@@ -549,7 +549,7 @@ impl Live {
         if self.now() < self.last_command_at {
             self.run_until(self.last_command_at, |_| false);
         }
-        let at = self.next_command_time();
+        let at = self.time_for(&entries);
         limits::check(&self.script, at, &entries)?;
         let size = self.script.size();
         entries.into_iter().for_each(|entry| self.script.add(at, entry));

@@ -145,6 +145,23 @@ impl Live {
         is_found
     }
 
+    /// When a command takes effect.
+    ///
+    /// The world runs up to the time of a fault before it strikes, and an application that connects meanwhile changes the text. So with a
+    /// gate it runs there first, while the fault is not in the text yet.
+    pub(super) fn time_for(&mut self, entries: &[ScriptEntry]) -> Instant {
+        let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
+        while has_fault && self.gate.is_some() && !self.is_over() {
+            let at = self.next_command_time();
+            self.run_until(Instant(at.0 - 1), |_| false);
+            if self.last_command_at < at {
+                break;
+            }
+            self.run_until(self.last_command_at, |_| false);
+        }
+        self.next_command_time()
+    }
+
     /// Takes the topics that applications have created into the text, since commands can name only what is in it.
     pub(super) fn note_topics(&mut self) {
         if self.gate.is_none() {

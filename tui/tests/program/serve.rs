@@ -71,13 +71,23 @@ fn next_line(output: &mut impl std::io::BufRead) -> String {
 pub(super) struct Client {
     socket: TcpStream,
     correlation: i32,
+    id: &'static str,
 }
 
 impl Client {
     pub(super) fn connect(address: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the broker listens");
         socket.set_read_timeout(Some(Duration::from_secs(20))).expect("it is a socket");
-        Self { socket, correlation: 0 }
+        Self { socket, correlation: 0, id: "tests" }
+    }
+
+    /// With another `client.id`.
+    pub(super) fn named(self, id: &'static str) -> Self {
+        Self { id, ..self }
+    }
+
+    pub(super) fn cluster_id(&mut self) -> Option<String> {
+        self.ask::<MetadataResponse>(3, 12, 9, &MetadataRequest::default())?.cluster_id
     }
 
     /// Writes a record with `acks=all` to the first partition of a topic. `None`: the connection was closed instead of an answer.
@@ -94,7 +104,7 @@ impl Client {
         key.write(&mut frame, plain);
         at.number.write(&mut frame, plain);
         self.correlation.write(&mut frame, plain);
-        "tests".to_owned().write(&mut frame, plain);
+        self.id.to_owned().write(&mut frame, plain);
         if at.is_flexible {
             frame.push(0);
         }
@@ -433,4 +443,15 @@ fn only_a_user_with_its_password_is_served_and_the_session_has_no_password() {
     assert!(!saved.windows(password.len()).any(|bytes| bytes == password.as_bytes()));
     let replayed = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(["replay", &session]).output().expect("it runs");
     assert!(replayed.status.success(), "{replayed:?}");
+}
+
+#[test]
+fn a_fault_may_strike_at_the_moment_at_which_an_application_connects() {
+    let mut served = Served::start();
+    for number in 0..30 {
+        let mut client = served.connect(0).named(format!("application-{number}").leak());
+        let asking = std::thread::spawn(move || client.cluster_id());
+        assert!(served.command("skew b2 +1ms").contains("jumps"));
+        assert!(asking.join().expect("it asks").is_some());
+    }
 }
