@@ -3,7 +3,7 @@
 use toml::Table;
 
 use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::{Mistake, Scenario, read_time, time_text};
+use crate::scenario::{Line, Mistake, Scenario, read_time, time_text};
 use crate::time::{Duration, Timestamp};
 
 /// The cluster of a session.
@@ -14,6 +14,10 @@ pub struct ClusterText {
     pub(super) tables: String,
     /// The names of `[[topics]]`.
     pub(super) topics: Vec<String>,
+    /// The names of its regions, and its own at the end of a line. Faults mean those, so no application gets one.
+    pub(super) places: Vec<String>,
+    /// The applications that regions name, and the one at the other end of the line.
+    pub(super) expected: Vec<String>,
     /// `[[faults]]`
     pub(super) faults: String,
     pub(super) fault_count: usize,
@@ -49,6 +53,8 @@ impl Default for ClusterText {
             story,
             tables: tables.to_owned(),
             topics: Vec::new(),
+            places: Vec::new(),
+            expected: Vec::new(),
             faults: String::new(),
             fault_count: 0,
             ahead_us: 0,
@@ -131,7 +137,12 @@ impl ClusterText {
         // Scenarios promise what the settings of their producers promise. Those of applications are not known, but any of them relies on
         // this.
         add_missing(&mut root, "expect = { holds = [\"acks-all-durable\"] }");
+        let line = scenario.and_then(|scenario| scenario.geography.line.as_ref());
+        root.extend(line.map(|line| ("line".to_owned(), line_table(line))));
+        let places = scenario.into_iter().flat_map(|scenario| scenario.geography.places());
         let cluster = Self {
+            places: places.filter(|place| line.is_none_or(|line| line.to != *place)).map(str::to_owned).collect(),
+            expected: line.map(|line| line.to.clone()).into_iter().chain(applications_in_regions(&root, scenario)).collect(),
             story: "A session of `tribunal serve`.".to_owned(),
             tables: root.to_string(),
             topics: scenario.map_or_else(Vec::new, |scenario| scenario.topics.iter().map(|topic| topic.name.clone()).collect()),
@@ -169,6 +180,22 @@ impl ClusterText {
         self.faults = format!("\n{root}");
         self
     }
+}
+
+/// `[line]` with the name of the cluster, since that of a session is `session`.
+fn line_table(line: &Line) -> toml::Value {
+    let distance = line.distance.map(|distance| ("distance", time_text(distance)));
+    let keys = [("from", line.from.clone()), ("to", line.to.clone())].into_iter().chain(distance);
+    keys.map(|(key, value)| (key.to_owned(), toml::Value::String(value))).collect::<Table>().into()
+}
+
+/// The machines of regions that are not the cluster's own.
+fn applications_in_regions(root: &Table, scenario: Option<&Scenario>) -> Vec<String> {
+    let servers: Vec<String> =
+        scenario.into_iter().flat_map(|scenario| scenario.cluster.servers()).map(|id| id.to_string()).collect();
+    let regions = root.get("regions").and_then(toml::Value::as_array).into_iter().flatten();
+    let machines = regions.filter_map(|region| region.get("machines")?.as_array()).flatten().filter_map(toml::Value::as_str);
+    machines.filter(|name| *name != "admin" && !servers.iter().any(|server| server == name)).map(str::to_owned).collect()
 }
 
 /// Adds the keys of a text that a table does not have.

@@ -182,6 +182,9 @@ impl Live {
         let Some(mut gate) = self.gate.take() else { return action.to_owned() };
         let mut text = action.to_owned();
         for wanted in targets_of(action) {
+            if self.script.cluster().places.iter().any(|place| wanted.split('/').next() == Some(place)) {
+                continue;
+            }
             let is_known = self.is_named_up(&wanted).is_some();
             if !self.applications.contains_key(&wanted) && !is_known && is_application(&wanted) {
                 gate.admit(&wanted, self.admit(&wanted));

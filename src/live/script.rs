@@ -146,20 +146,23 @@ impl SessionScript {
         let is_server = name.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|digit| digit.is_ascii_digit()));
         let is_usable = name.starts_with(|letter: char| letter.is_ascii_alphabetic()) && !is_server && !is_reserved(&name);
         let name = if is_usable { name } else { format!("app-{name}") };
-        let is_taken = |name: &str| self.clients.iter().any(|client| client.id == name);
+        let is_taken = |name: &str| self.has_client(name) || self.cluster.places.iter().any(|place| place == name);
         let others = (2..).map(|number: u32| format!("{name}-{number}"));
         let free = std::iter::once(name.clone()).chain(others).find(|name| !is_taken(name));
         (free.unwrap_or_default(), self.clients.len() + 2)
     }
 
-    /// Applications have their processes when they connect. One that an `answer` of the cluster's faults names has it from the
-    /// beginning, so that the fault can be about its first request. Returns them by their `client.id`, with their names in the text.
+    /// Applications have their processes when they connect. One that a region or an `answer` of the cluster's faults names has
+    /// it from the beginning, so that a fault can be about its first request. Returns them by their `client.id`, with their names in the
+    /// text.
     pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
         let faults: toml::Table = self.cluster.faults.parse().unwrap_or_default();
         let faults = faults.get("faults").and_then(toml::Value::as_array).into_iter().flatten();
         let answers = faults.filter_map(|fault| fault.get("answer")?.as_str());
-        let clients: BTreeSet<&str> = answers.filter_map(AnswerSpec::client_in).collect();
+        let expected = self.cluster.expected.clone();
+        let clients: BTreeSet<&str> =
+            answers.filter_map(AnswerSpec::client_in).chain(expected.iter().map(String::as_str)).collect();
         for client in clients {
             let (id, number) = self.next_named(client);
             self.cluster.faults = with_client_of_answer(&self.cluster.faults, client, &id);

@@ -38,6 +38,7 @@ pub use parts::answer_model::{AnswerHarm, AnswerSpec};
 pub use parts::fault_model::{
     Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role, Target, Trigger, When,
 };
+pub use parts::geography::{Geography, Line, Region};
 pub use parts::guide_model::{Measure, MomentSpec, QuestionSpec, Readers};
 pub use parts::model::{
     ClockSpec, Cluster, Comparison, ConsumerSpec, CountSpec, DiskSpec, Expectation, Functions, Load, NetworkSpec, ProducerSpec,
@@ -47,6 +48,7 @@ pub use parts::security_model::{Holder, Security, SecurityFault, UserSpec, Valid
 pub(crate) use parts::trigger_match::{ActionCounter, RecordCounter};
 pub use reader::answers::ANSWERED_APIS;
 pub use reader::expect::CHECKS;
+pub use reader::pair::ScenarioFile;
 pub use reader::read::utf16;
 pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};
 pub use reader::security::is_user_name;

@@ -21,6 +21,7 @@ mod chaos;
 pub mod clock;
 mod connecting;
 pub mod disk;
+mod distances;
 pub mod effect;
 mod event_log;
 mod faults;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::clock::Clock;
+use super::distances::DistanceTable;
 use super::process::{Process, ProcessIndex, ProcessSetup, Slot, Slots};
 use super::script::{Script, ScriptPlan};
 use crate::choice::{Odds, Pin};
@@ -37,6 +38,7 @@ pub(super) struct Setup {
     pub topic_defaults: TopicConfig,
     pub end: Instant,
     latency: LatencyTable,
+    distances: Option<DistanceTable>,
     pub disk: DiskSpec,
     pub chaos: Option<Chaos>,
     pub spares_single_copies: bool,
@@ -97,6 +99,7 @@ impl Setup {
         processes.extend(clients(scenario));
         Self {
             latency: LatencyTable::new(scenario, &processes),
+            distances: DistanceTable::new(&scenario.geography, processes.iter().map(|process| process.id)),
             processes,
             brokers,
             lone_controllers,
@@ -143,7 +146,8 @@ impl Setup {
     }
 
     pub(super) fn latency(&self, from: ProcessIndex, to: ProcessIndex) -> Odds {
-        self.latency.between(from, to)
+        let near = self.latency.between(from, to);
+        self.distances.as_ref().map_or(near, |distances| distances.latency(near, from, to))
     }
 
     /// `socket.connection.setup.timeout.ms` and its maximum.

@@ -25,6 +25,7 @@ mod older_transactions;
 mod own_checks;
 mod readers;
 mod refused_batch;
+mod regions;
 mod scenario_abilities;
 mod scenario_format;
 mod scenario_groups;

@@ -148,7 +148,7 @@ impl Settable {
 }
 
 fn is_settable(shape: Shape) -> bool {
-    !matches!(shape, Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts)
+    !matches!(shape, Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts | Shape::Times)
 }
 
 /// Reads the value of a setting like an item of the file. Strings have no quotes in a setting, so the value is a string unless the

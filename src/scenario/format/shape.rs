@@ -40,6 +40,8 @@ pub(in crate::scenario) enum Shape {
     Settings,
     /// A table with names of counts, each with a comparison such as `"<= 2"`.
     Counts,
+    /// A table with names of places, each with a time.
+    Times,
 }
 
 #[derive(Debug)]
@@ -88,7 +90,7 @@ impl Shape {
             Self::Side => "a process, a role or a list of them".to_owned(),
             Self::List(of) => format!("a list, each {}", of.wanted()),
             Self::Pair(of) => format!("a list of two, each {}", of.wanted()),
-            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts => "a table".to_owned(),
+            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => "a table".to_owned(),
             Self::Tables(_) => "a list of tables".to_owned(),
             Self::Either(shapes) => shapes.iter().map(|shape| shape.wanted()).collect::<Vec<_>>().join(", or "),
         }
@@ -103,7 +105,7 @@ impl Shape {
             Self::Percent | Self::Rate => matches!(value, DeValue::Integer(_) | DeValue::Float(_)),
             Self::Truth => matches!(value, DeValue::Boolean(_)),
             Self::List(_) | Self::Pair(_) | Self::Tables(_) => matches!(value, DeValue::Array(_)),
-            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts => matches!(value, DeValue::Table(_)),
+            Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => matches!(value, DeValue::Table(_)),
             Self::Either(shapes) => shapes.iter().any(|shape| shape.is_type_of(value)),
         }
     }
@@ -123,6 +125,7 @@ impl Shape {
             Self::Time => item.time().map(|_| ()),
             Self::Shift => item.shift().map(|_| ()),
             Self::Tables(spec) => item.items()?.iter().try_for_each(|each| Self::Table(spec).check(each)),
+            Self::Times => item.entries()?.iter().try_for_each(|entry| Self::Time.check(&entry.item)),
             Self::Side if item.text().is_ok() => Ok(()),
             Self::Side => item.items()?.iter().try_for_each(|each| Self::Target.check(each)),
             Self::List(of) => item.items()?.iter().try_for_each(|each| of.check(each)),

@@ -4,6 +4,7 @@ use crate::config::{Owner, Release, Variants};
 use crate::ids::BrokerSet;
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::fault_tables::{CHAOS, CHOICE, DRIFT_MAX, FAULT};
+use crate::scenario::format::region_tables::{LINE, REGION};
 use crate::scenario::format::security_tables::{CERTIFICATE, USER};
 use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 use crate::scenario::reader::expect::CHECKS;
@@ -67,6 +68,8 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
         may("servers", Shape::Tables(&SERVER), "Servers with settings of their own."),
         may("variants", Shape::Table(&VARIANTS), "Rules of older releases."),
         may("network", Shape::Table(&NETWORK), "The latency of messages."),
+        may("regions", Shape::Tables(&REGION), "Where the machines are, and how far apart."),
+        may("line", Shape::Table(&LINE), "The line to another cluster."),
         may("disk", Shape::Table(&DISK), "The latency of disk calls."),
         may("topics", Shape::Tables(&TOPIC), "The topics that are created at the start."),
         may("users", Shape::Tables(&USER), "Users and their rights."),

@@ -256,6 +256,8 @@ pub enum Role {
     Owner(String, String, PartitionIndex),
     /// `members(g1)`, or the id of a table with a `count`: these clients.
     Clients(Vec<ProcessId>),
+    /// `west` or `region(west)`: those machines of a region, or of a cluster, that the fault can strike.
+    Region(Vec<ProcessId>),
 }
 
 impl Role {
@@ -269,7 +271,12 @@ impl Role {
     #[must_use]
     pub fn is_of_several(&self) -> bool {
         match self {
-            Self::Followers(..) | Self::Controllers | Self::VotersButLeader | Self::Rack(_) | Self::Clients(_) => true,
+            Self::Followers(..)
+            | Self::Controllers
+            | Self::VotersButLeader
+            | Self::Rack(_)
+            | Self::Clients(_)
+            | Self::Region(_) => true,
             Self::Leader(..) | Self::Follower(..) | Self::Controller | Self::Coordinator(_) | Self::Owner(..) => false,
         }
     }

@@ -53,6 +53,7 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
         Target::Role(Role::Controller) => cluster.voters().into_iter().take(1).collect(),
         // Standbys have no vote, so the quorum does not rely on their disks.
         Target::Role(Role::Controllers | Role::VotersButLeader) => cluster.voters(),
+        Target::Role(Role::Region(machines)) => cluster.servers().filter(|server| machines.contains(server)).collect(),
         Target::Role(Role::Rack(rack)) => cluster.servers().filter(|server| cluster.rack_of(*server) == Some(rack)).collect(),
     }
 }

@@ -13,6 +13,7 @@ use crate::ids::ProcessId;
 use crate::protocol::NewTopic;
 use crate::replica::Rules;
 use crate::scenario::parts::fault_model::{Chaos, FaultSpec};
+use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::guide_model::MomentSpec;
 use crate::scenario::parts::security_model::Security;
 use crate::time::{Duration, Instant};
@@ -47,6 +48,8 @@ pub struct Scenario {
     /// The functions that an experiment has replaced. No file can do that.
     pub functions: Functions,
     pub network: NetworkSpec,
+    /// Its regions, and the line to another cluster.
+    pub geography: Geography,
     pub disk: DiskSpec,
     /// The topics that are created at the start.
     pub topics: Vec<NewTopic>,

@@ -4,7 +4,7 @@
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::fault_tables::{SHARE, SLOW};
 use crate::scenario::mistake::Read;
-use crate::scenario::parts::fault_model::{FaultAction, MessageSpec, Target};
+use crate::scenario::parts::fault_model::{FaultAction, MessageSpec, Role, Target};
 use crate::scenario::reader::messages::api_of;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::target::{AllowedTargets, side, side_text};
@@ -25,6 +25,7 @@ fn sides(whole: &KeyItem<'_>, from: &KeyItem<'_>, to: &KeyItem<'_>, scope: &Name
         Some(Target::Process(process)) => {
             Err(whole.bad(format!("`{}` is on both sides of `{}`", scope.name_of(*process), whole.key)))
         }
+        Some(Target::Role(Role::Region(_))) => Err(whole.bad(format!("the same region is on both sides of `{}`", whole.key))),
         Some(Target::Role(_)) => Err(whole.bad(format!("the same role is on both sides of `{}`", whole.key))),
         None => Ok(read),
     }

@@ -13,6 +13,7 @@ use crate::scenario::format::document::{KeyItem, ReadTable, parse};
 use crate::scenario::format::limits;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
 use crate::scenario::mistake::{Mistake, Read, SourceText};
+use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::scenario::reader::admin::{admin, topic_sizes, without_effect};
 use crate::scenario::reader::chaos::{ReadChaos, chaos};
@@ -22,7 +23,9 @@ use crate::scenario::reader::cluster::{cluster, servers, variants};
 use crate::scenario::reader::expect::{RuleTable, expectation, rules};
 use crate::scenario::reader::faults::faults;
 use crate::scenario::reader::guide::{guide, settings_to_try};
+use crate::scenario::reader::pair::ScenarioFile;
 use crate::scenario::reader::pins::choices;
+use crate::scenario::reader::regions::{geography, set_client_racks, set_racks};
 use crate::scenario::reader::scope::{NamesInScope, all_topics};
 use crate::scenario::reader::security::{security, users};
 use crate::scenario::reader::services::services;
@@ -55,6 +58,21 @@ impl Scenario {
 
     /// Reads a scenario from a file. Errors: the first mistake, or why the file cannot be read.
     pub fn load(path: &Path) -> Result<Self, Mistake> {
+        let file = ScenarioFile::load(path)?;
+        Self::read(&file.text, &file.name)
+    }
+
+    /// The scenario with settings in the form of `--set KEY=VALUE`: a variant, a server key, `topic.NAME.KEY`, `producer.ID.KEY` or
+    /// `consumer.ID.KEY`. They override the settings that it already has. Errors: the first mistake, which points into `KEY=VALUE`.
+    pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, Mistake> {
+        let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
+        read_with(&self.text, &self.file, &all)
+    }
+}
+
+impl ScenarioFile {
+    /// Errors: why the file cannot be read.
+    pub fn load(path: &Path) -> Result<Self, Mistake> {
         let name = path.display().to_string();
         let wrong = |message: &str| Mistake::without_text(&name, message.to_owned());
         let unreadable = |error: &std::io::Error| wrong(&format!("cannot be read: {error}"));
@@ -72,22 +90,15 @@ impl Scenario {
             return Err(wrong(&too_large()));
         }
         if let Some(text) = utf16(&bytes) {
-            return Self::read(&text, &name);
+            return Ok(Self { name, text });
         }
         match String::from_utf8(bytes) {
-            Ok(text) => Self::read(&text, &name),
+            Ok(text) => Ok(Self { name, text }),
             Err(error) => {
                 let at = error.utf8_error().valid_up_to();
                 Err(wrong(&format!("is not UTF-8 text: byte {at} is not part of a character")))
             }
         }
-    }
-
-    /// The scenario with settings in the form of `--set KEY=VALUE`: a variant, a server key, `topic.NAME.KEY`, `producer.ID.KEY` or
-    /// `consumer.ID.KEY`. They override the settings that it already has. Errors: the first mistake, which points into `KEY=VALUE`.
-    pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, Mistake> {
-        let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
-        read_with(&self.text, &self.file, &all)
     }
 }
 
@@ -110,7 +121,8 @@ fn too_large() -> String {
     format!("is larger than {} MiB", BYTES_MAX >> 20)
 }
 
-pub(in crate::scenario) fn read_with(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
+/// Errors: the text is too large, or empty.
+pub(in crate::scenario) fn check_size(text: &str, file: &str) -> Read<()> {
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > BYTES_MAX {
         return Err(Mistake::without_text(file, too_large()));
     }
@@ -118,6 +130,11 @@ pub(in crate::scenario) fn read_with(text: &str, file: &str, settings: &[(String
         let empty = Mistake::without_text(file, "is empty".to_owned());
         return Err(empty.help("a scenario has at least a `name`, a `duration` and a [cluster]"));
     }
+    Ok(())
+}
+
+pub(in crate::scenario) fn read_with(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
+    check_size(text, file)?;
     read_parts(&normalized(text), file, settings, true)
 }
 
@@ -193,10 +210,11 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
     let clients = ClientNames::read(root, settings)?;
     let admin_setup = admin_setup(&clients, profile, cluster.brokers);
     let admin_commands = admin(root, &cluster, admin_setup.request_timeout, end)?;
-    let scope = NamesInScope {
+    let mut scope = NamesInScope {
         brokers: cluster.brokers,
         controllers: cluster.controllers(),
-        racks: cluster.all_racks(),
+        racks: Vec::new(),
+        geography: Geography::default(),
         topics: all_topics(
             topic_sizes(&topics, auto_created(root, &topics, &cluster)?, &admin_commands),
             &clients,
@@ -209,6 +227,10 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         users,
         end,
     };
+    // After the processes, which regions name, and before racks, which follow from them.
+    scope.geography = geography(root, &scope)?;
+    set_racks(&mut cluster, &scope.geography);
+    scope.racks = cluster.all_racks();
     no_effect.extend(without_effect(&admin_commands));
     // After the scope: the tables name their servers.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
@@ -216,7 +238,8 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
     let edition = root.or("edition", 1, |item| item.number(1, EDITION_MAX))?;
     let mut reader = Clients { root, profile, release: cluster.release, edition, variants, settings, no_effect: &mut no_effect };
     let producers = reader.producers(&scope)?;
-    let consumers = reader.consumers(&scope)?;
+    let mut consumers = reader.consumers(&scope)?;
+    set_client_racks(&mut consumers, &scope.geography);
     let services = services(root, &scope, variants)?;
     let expect = expectation(root.get("expect").as_ref())?;
     let ReadChaos { chaos, spares_single_copies, is_swarm } = chaos(root, &scope)?;
@@ -236,6 +259,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         functions: Functions::default(),
         cluster,
         network: network(root, &scope)?,
+        geography: scope.geography.clone(),
         disk: disk(root)?,
         topics,
         admin: admin_setup,

@@ -1,10 +1,11 @@
-//! The names that the parts of a scenario may refer to: processes, racks, groups, topics.
+//! The names that the parts of a scenario may refer to: processes, racks, regions, groups, topics.
 
 use crate::config::{BrokerConfig, nearest};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::{BrokerId, PartitionIndex, ProcessId};
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::mistake::Read;
+use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::parts::security_model::UserSpec;
 use crate::scenario::reader::admin::topic_sizes;
@@ -19,6 +20,7 @@ pub(in crate::scenario) struct NamesInScope {
     pub controllers: Vec<ProcessId>,
     /// In order, each once.
     pub racks: Vec<String>,
+    pub geography: Geography,
     /// The clients, in the order of their numbers.
     pub clients: ClientNames,
     /// The topics of `[[topics]]` and `[[admin]]`, each with its largest number of partitions.
@@ -48,6 +50,7 @@ impl NamesInScope {
             brokers: scenario.cluster.brokers,
             controllers: scenario.cluster.controllers(),
             racks: scenario.cluster.all_racks(),
+            geography: scenario.geography.clone(),
             topics: all_topics(
                 topic_sizes(&scenario.topics, auto_created_topics(scenario), &scenario.admin_commands),
                 &clients,

@@ -5,6 +5,7 @@ use crate::ids::ProcessId;
 use crate::scenario::format::document::KeyItem;
 use crate::scenario::mistake::Read;
 use crate::scenario::parts::fault_model::{Role, Target};
+use crate::scenario::reader::places::{place, within_cluster};
 use crate::scenario::reader::scope::NamesInScope;
 
 /// The roles with a partition as argument.
@@ -15,7 +16,7 @@ const PLAIN: [(&str, Role); 3] =
 /// The roles with a group as argument.
 const OF_GROUP: [&str; 3] = ["coordinator", "members", "owner"];
 const ROLES: &str = "roles are leader(…), follower(…), followers(…), controller, controllers, voters-but-leader, rack(…), \
-    coordinator(…), members(…) and owner(…)";
+    region(…), coordinator(…), members(…) and owner(…)";
 
 /// The targets that an action allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +37,15 @@ pub(in crate::scenario) enum AllowedTargets {
 
 pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Target> {
     let text = item.text()?;
-    let target = read(scope, item, text)?;
+    let target = match place(scope, item, text, wanted)? {
+        Some(machines) if matches!(wanted, AllowedTargets::One | AllowedTargets::Named) => {
+            let names: Vec<String> = machines.into_iter().map(|machine| scope.name_of(machine)).collect();
+            let wrong = item.bad(format!("`{}` must be one process, and `{text}` is a region", item.key));
+            return Err(wrong.help(format!("name one of {}", names.join(", "))));
+        }
+        Some(machines) => return Ok(Target::Role(Role::Region(machines))),
+        None => read(scope, item, within_cluster(scope, item, text)?)?,
+    };
     let wrong = match (wanted, &target) {
         (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => {
             Some((format!("`{text}` is a role, and a process that is down has none"), "name the process"))
@@ -112,11 +121,15 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
         if OF_PARTITION.contains(&text) {
             return Err(item.bad(format!("`{text}` is a role of a partition")).help(format!("write `{text}(orders-0)`")));
         }
+        if let Some(place) = nearest(text, scope.geography.places()) {
+            return Err(item.bad(format!("there is no process or region `{text}`")).help(format!("did you mean `{place}`?")));
+        }
         return Err(item.bad(format!("there is no process `{text}`")).help(scope.known_processes(text)));
     };
     let Some(inner) = rest.strip_suffix(')') else {
         let example = match role {
             "rack" => "rack(A)".to_owned(),
+            "region" => "region(west)".to_owned(),
             "owner" => "owner(g1 orders-0)".to_owned(),
             role if OF_GROUP.contains(&role) => format!("{role}(g1)"),
             role => format!("{role}(orders-0)"),

@@ -97,7 +97,7 @@ impl Targets<'_> {
             Target::Role(Role::Owner(group, topic, partition)) => {
                 self.roles.owner(group, topic, *partition).into_iter().map(server).collect()
             }
-            Target::Role(Role::Clients(clients)) => clients.iter().copied().map(server).collect(),
+            Target::Role(Role::Clients(processes) | Role::Region(processes)) => processes.iter().copied().map(server).collect(),
         }
     }
 }

@@ -48,6 +48,7 @@ pub(super) fn scenario() -> Scenario {
     };
     Scenario {
         file: String::new(),
+        geography: Default::default(),
         name: "test".to_owned(),
         kind: ScenarioKind::Story,
         story: String::new(),

@@ -1,0 +1,114 @@
+//! Reads two scenarios whose clusters are served together, with a line between them.
+//!
+//! Each may name the other in its faults and distances. A file without a `[line]` gets one behind its last line, so that its mistakes keep
+//! their places.
+
+use std::collections::BTreeMap;
+
+use toml::{Table, Value};
+
+use crate::event::FaultIndex;
+use crate::scenario::format::canonical::normalized;
+use crate::scenario::format::document::{KeyItem, ReadTable, parse};
+use crate::scenario::format::region_tables::LINE;
+use crate::scenario::format::tables::SCENARIO;
+use crate::scenario::mistake::{Mistake, Read, SourceText};
+use crate::scenario::parts::geography::Line;
+use crate::scenario::parts::model::Scenario;
+use crate::scenario::reader::read::check_size;
+use crate::scenario::reader::regions::place_name;
+use crate::time::Duration;
+
+/// The text of a scenario, and its name in mistakes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ScenarioFile {
+    pub name: String,
+    pub text: String,
+}
+
+impl Scenario {
+    /// Reads the scenarios of two clusters with a line between them. Errors: the first mistake; both have one name.
+    pub fn read_pair([first, second]: &[ScenarioFile; 2]) -> Result<[Self; 2], Mistake> {
+        let first_name = cluster_name(first, None)?;
+        let second_name = cluster_name(second, Some((&first_name, &first.name)))?;
+        let mut pair = [beside(first, &second_name)?, beside(second, &first_name)?];
+        let distance = pair.iter().find_map(distance_to_other);
+        for line in pair.iter_mut().filter_map(|scenario| scenario.geography.line.as_mut()) {
+            line.distance = line.distance.or(distance);
+        }
+        Ok(pair)
+    }
+
+    /// The faults of the line to the other cluster, which has to have them as well: each with its keys, one on each line, without the
+    /// time.
+    #[must_use]
+    pub fn line_faults(&self) -> BTreeMap<FaultIndex, String> {
+        let Some(line) = &self.geography.line else { return BTreeMap::new() };
+        let root: Table = self.text.parse().unwrap_or_default();
+        let faults = root.get("faults").and_then(Value::as_array).into_iter().flatten().filter_map(Value::as_table);
+        let keys = |fault: &Table| -> String {
+            let timeless = fault.iter().filter(|(key, _)| !["at", "after", "delay-after"].contains(&key.as_str()));
+            timeless.map(|(key, value)| format!("{key} = {value}\n")).collect()
+        };
+        let of_line = (0..=u16::MAX).zip(faults).filter(|(_, fault)| is_between(fault, line));
+        of_line.map(|(index, fault)| (FaultIndex(index), keys(fault))).collect()
+    }
+}
+
+/// Whether the two sides of a fault are the two clusters.
+fn is_between(fault: &Table, line: &Line) -> bool {
+    let is_cluster = |side: &Value| {
+        let side = side.as_array().filter(|names| names.len() == 1).and_then(|names| names.first()).unwrap_or(side);
+        let name = side.as_str().unwrap_or_default();
+        let name = name.strip_prefix("region(").and_then(|name| name.strip_suffix(')')).unwrap_or(name);
+        name == line.from || name == line.to
+    };
+    let cuts = fault.get("cut").and_then(Value::as_array).is_some_and(|sides| sides.iter().all(is_cluster));
+    let mut links = ["loss", "delay", "duplicate"].into_iter().filter_map(|key| fault.get(key));
+    cuts || links.any(|link| ["from", "to"].into_iter().all(|side| link.get(side).is_some_and(is_cluster)))
+}
+
+/// Looks at the keys of a file without reading their tables.
+fn with_root<T>(file: &ScenarioFile, look: impl FnOnce(&ReadTable<'_>) -> Read<T>) -> Read<T> {
+    check_size(&file.text, &file.name)?;
+    let text = normalized(&file.text);
+    let source = SourceText::new(&file.name, &text);
+    let document = parse(source)?;
+    look(&ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?)
+}
+
+/// `taken`: the name of the other cluster, and its file.
+fn cluster_name(file: &ScenarioFile, taken: Option<(&str, &str)>) -> Read<String> {
+    with_root(file, |root| {
+        let item = root.need("name");
+        let name = place_name(&item, "cluster")?;
+        match taken.filter(|(other, _)| *other == name) {
+            Some((_, other)) => {
+                let wrong = item.bad(format!("the cluster of {other} is named `{name}` as well"));
+                Err(wrong.help("commands and faults need a name for each, such as name = \"west\" and name = \"east\""))
+            }
+            None => Ok(name),
+        }
+    })
+}
+
+fn beside(file: &ScenarioFile, other: &str) -> Read<Scenario> {
+    let has_line = with_root(file, |root| {
+        let Some(item) = root.get("line") else { return Ok(false) };
+        let table = item.table(&LINE)?;
+        let expect = |item: KeyItem<'_>, name: &str, what: &str| {
+            let wrong = || item.bad(format!("{what} is `{name}`")).help(format!("write {} = \"{name}\"", item.key));
+            if item.written() == name { Ok(()) } else { Err(wrong()) }
+        };
+        expect(table.need("to"), other, "the other cluster")?;
+        table.get("from").map_or(Ok(()), |item| expect(item, root.need("name").written(), "this cluster"))?;
+        Ok(true)
+    })?;
+    let line = if has_line { String::new() } else { format!("\n[line]\nto = \"{other}\"\n") };
+    Scenario::read(&format!("{}{line}", file.text), &file.name)
+}
+
+fn distance_to_other(scenario: &Scenario) -> Option<Duration> {
+    let line = scenario.geography.line.as_ref()?;
+    line.distance.or_else(|| scenario.geography.regions.iter().find_map(|region| region.distances.get(&line.to).copied()))
+}

@@ -1,0 +1,38 @@
+//! The time that messages take between regions, and over the line to another cluster. It adds to their latency.
+
+use super::process::ProcessIndex;
+use crate::choice::Odds;
+use crate::ids::ProcessId;
+use crate::scenario::Geography;
+
+#[derive(Debug)]
+pub(super) struct DistanceTable {
+    /// For each process, the number of its place.
+    places: Vec<Option<usize>>,
+    place_count: usize,
+    /// Half the round trip between all pairs of places, row by row, in µs.
+    one_way: Vec<u64>,
+}
+
+impl DistanceTable {
+    /// `None` for a scenario without places. `processes`: in the order of their indexes.
+    pub(super) fn new(geography: &Geography, processes: impl Iterator<Item = ProcessId>) -> Option<Self> {
+        if geography.is_empty() {
+            return None;
+        }
+        let names: Vec<&str> = geography.places().collect();
+        let number = |process| geography.place_of(process).and_then(|place| names.iter().position(|name| *name == place));
+        let one_way = names.iter().flat_map(|one| names.iter().map(move |other| geography.distance(one, other).0 / 2)).collect();
+        Some(Self { places: processes.map(number).collect(), place_count: names.len(), one_way })
+    }
+
+    /// The latency of a message that would have `near` within one place.
+    pub(super) fn latency(&self, near: Odds, from: ProcessIndex, to: ProcessIndex) -> Odds {
+        let place = |index: ProcessIndex| self.places.get(index.as_usize()).copied().flatten();
+        let far = place(from).zip(place(to)).and_then(|(from, to)| self.one_way.get(from * self.place_count + to));
+        match (near, far) {
+            (Odds::Range { low, high, quiet }, Some(far)) => Odds::Range { low: low + far, high: high + far, quiet: quiet + far },
+            _ => near,
+        }
+    }
+}

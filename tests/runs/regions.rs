@@ -1,0 +1,133 @@
+//! Regions and the line to another cluster: what follows from them, what their faults strike, and what the reader says about mistakes.
+
+use tribunal::event::{Fact, FaultFact, WorldFact};
+use tribunal::ids::{BrokerId, ProcessId};
+use tribunal::scenario::{Scenario, ScenarioFile};
+use tribunal::time::Duration;
+
+const TWO: &str = r#"name = "two"
+duration = "4s"
+cluster = { brokers = 2 }
+topics = [{ name = "orders", assignment = [[1, 2]] }]
+producers = [{ id = "shop", topic = "orders", load = { rate = 5 } }]
+consumers = [{ id = "c", count = 2, assign = ["orders-0"] }]
+[[regions]]
+name = "west"
+machines = ["b1", "k1"]
+distance = { east = "70ms" }
+[[regions]]
+name = "east"
+machines = ["b2", "c"]
+"#;
+
+fn read(text: &str) -> Result<Scenario, String> {
+    Scenario::read(text, "s.toml").map_err(|mistake| mistake.to_string())
+}
+
+#[test]
+fn racks_follow_from_regions() {
+    let scenario = read(TWO).expect("it has no mistake");
+    assert_eq!(scenario.cluster.racks, ["west", "east"]);
+    assert_eq!(scenario.cluster.rack_of(ProcessId::Controller(1)), Some("west"));
+    let rack = |scenario: &Scenario| scenario.consumers.first()?.setup.config.client_rack.as_deref().cloned();
+    assert_eq!(rack(&scenario).as_deref(), Some("east"));
+    let moved = scenario.with_settings(&[("consumer.c.client.rack".to_owned(), "west".to_owned())]).expect("it is a key");
+    assert_eq!((rack(&moved).as_deref(), &moved.geography), (Some("west"), &scenario.geography), "it stays where it is");
+}
+
+/// The processes that a fault crashes, and the number of links that it cuts.
+fn struck(fault: &str) -> (Vec<String>, usize) {
+    let scenario = read(TWO).expect("it has no mistake").with_fault(&format!("at = \"2s\", {fault}")).expect(fault);
+    let outcome = tribunal::run(&scenario, 1);
+    let crashes = outcome.events().iter().filter(|event| matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. })));
+    let name = |process| scenario.processes().into_iter().find(|(known, _)| *known == process).map(|(_, name)| name);
+    let cuts = outcome.events().iter().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. })));
+    (crashes.filter_map(|event| name(event.process)).collect(), cuts.count())
+}
+
+#[test]
+fn a_fault_strikes_a_region_with_its_clients_or_the_line_between_two() {
+    assert_eq!(struck("power-off = \"west\"").0, ["b1", "k1", "shop"], "a client that no region names is in the first");
+    assert_eq!(struck("crash = \"region(east)\"").0, ["b2", "c-1", "c-2"]);
+    assert_eq!(struck("replace-disk = \"east\"").0, ["b2"], "clients have no disks");
+    assert_eq!(struck("cut = [\"west\", \"east\"], heal-after = \"1s\""), (Vec::new(), 3 * 3 * 2));
+}
+
+#[test]
+fn a_mistake_has_its_place_and_says_what_to_write() {
+    let with_fault = |keys: &str| format!("[\"b2\", \"c\"]\n[[faults]]\nat = \"1s\"\n{keys}");
+    let cases = [
+        ("[\"b2\", \"c\"]", "[]", "s.toml:13:12: the region `east` has no machines (write its servers and clients"),
+        ("machines = [\"b2\", \"c\"]", "", "s.toml:11:1: [[regions]] needs `machines`"),
+        (
+            "east = \"70ms\"",
+            "south = \"70ms\"",
+            "s.toml:10:14: the region `south` has no machines (add [[regions]] with name = \"south\"",
+        ),
+        ("east = \"70ms\"", "eats = \"70ms\"", "(did you mean `east`?)"),
+        ("east = \"70ms\"", "west = \"1ms\"", "s.toml:10:14: the region `west` cannot have a distance to itself (remove it"),
+        ("distance = { east = \"70ms\" }", "", "s.toml:8:8: there is no distance between `west` and `east` (write the round trip"),
+        ("\"70ms\"", "70", "s.toml:10:21: `east` must be a time"),
+        ("\"70ms\"", "\"70s\"", "s.toml:10:21: a distance must be at most 10s"),
+        ("[\"b2\", \"c\"]", "[\"b2\"]\ndistance = { west = \"7ms\" }", "s.toml:14:21: `west` says that its distance to `east` is"),
+        ("[\"b2\", \"c\"]", "[\"b2\", \"b1\"]", "s.toml:13:19: `b1` is in the region `west` already"),
+        ("[\"b2\", \"c\"]", "[\"c\"]", "s.toml:9:12: `b2` is in no region (add \"b2\""),
+        ("[\"b2\", \"c\"]", "[\"b2\", \"shpo\"]", "s.toml:13:19: there is no process `shpo` (did you mean `shop`?)"),
+        ("name = \"east\"", "name = \"west\"", "s.toml:12:8: there are two regions named `west`"),
+        ("name = \"east\"", "name = \"shop\"", "s.toml:12:8: `shop` is a client"),
+        ("name = \"east\"", "name = \"b7\"", "s.toml:12:8: `b7` has another meaning in faults"),
+        ("name = \"east\"", "name = \"far east\"", "s.toml:12:8: `far east` is not a valid name of a region"),
+        ("brokers = 2", "brokers = 2, racks = [\"A\", \"B\"]", "`racks` and [[regions]] exclude each other (remove `racks`"),
+        ("[\"b2\", \"c\"]", &with_fault("crash = \"wets\""), "there is no process or region `wets` (did you mean `west`?)"),
+        ("[\"b2\", \"c\"]", &with_fault("crash = \"region(x)\""), "there is no region `x` (there are west, east)"),
+        ("[\"b2\", \"c\"]", &with_fault("cut = [\"west\", \"west\"]"), "the same region is on both sides of `cut`"),
+        (
+            "[\"b2\", \"c\"]",
+            &with_fault("clock-jump = { process = \"east\", by = \"1s\" }"),
+            "`east` is a region (name one of b2, c-1",
+        ),
+    ];
+    for (old, new, expected) in cases {
+        let mistake = read(&TWO.replace(old, new)).expect_err(new);
+        assert!(mistake.contains(expected), "{new}: {mistake}");
+    }
+}
+
+fn pair(west: &str, east: &str) -> Result<[Scenario; 2], String> {
+    let file = |name: &str, more: &str| ScenarioFile {
+        name: format!("{name}.toml"),
+        text: format!("name = \"{name}\"\nduration = \"9s\"\ncluster = {{ brokers = 1 }}\n{more}"),
+    };
+    Scenario::read_pair(&[file("west", west), file("east", east)]).map_err(|mistake| mistake.to_string())
+}
+
+#[test]
+fn one_file_of_two_may_name_the_distance_and_the_faults_of_their_line() {
+    let faults =
+        "faults = [{ at = \"1s\", crash = \"west/b1\" }, { at = \"2s\", cut = [\"west\", \"east\"], heal-after = \"1s\" }]\n";
+    let in_region = "[[regions]]\nname = \"west\"\nmachines = [\"b1\", \"k1\"]\ndistance = { east = \"70ms\" }";
+    for place in ["[line]\nto = \"east\"\ndistance = \"70ms\"", in_region] {
+        let [west, east] = pair(&format!("{faults}{place}"), "").expect(place);
+        for scenario in [&west, &east] {
+            assert_eq!(scenario.geography.distance("west", "east"), Duration::from_millis(70), "{place}");
+            assert_eq!(scenario.geography.place_of(ProcessId::Broker(BrokerId(1))), Some(scenario.name.as_str()));
+        }
+        let of_line: Vec<_> = west.line_faults().into_iter().map(|(index, keys)| (index.0, keys)).collect();
+        assert_eq!(of_line, [(1, "cut = [\"west\", \"east\"]\nheal-after = \"1s\"\n".to_owned())]);
+    }
+}
+
+#[test]
+fn a_file_cannot_strike_the_other_cluster_or_lead_to_a_third() {
+    for (west, expected) in [
+        (
+            "faults = [{ at = \"1s\", crash = \"east/b1\" }]",
+            "west.toml:4:32: `east/b1` belongs to the other cluster (write this fault",
+        ),
+        ("faults = [{ at = \"1s\", power-off = \"east\" }]", "`east` belongs to the other cluster"),
+        ("line = { to = \"north\" }", "west.toml:4:15: the other cluster is `east` (write to = \"east\")"),
+    ] {
+        let mistake = pair(west, "").expect_err(west);
+        assert!(mistake.contains(expected), "{west}: {mistake}");
+    }
+}
