@@ -1,13 +1,13 @@
 //! A served cluster whose applications are watched, for `tribunal test`.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::Location;
 use std::path::Path;
 use std::rc::Rc;
 
-pub use tribunal::check::account::applications::{Applications, Compared, Contents, Findings};
-use tribunal::event::{Event, RunFacts};
+pub use tribunal::check::account::applications::{Applications, Compared, Contents, Findings, TopicRecords};
+use tribunal::event::{Event, Fact, NetworkFact, RunFacts};
 use tribunal::ids::ProcessId;
 use tribunal::live::outside::{Gate, Pace};
 use tribunal::sim::world::World;
@@ -40,6 +40,8 @@ impl Seen {
 pub struct Watched {
     host: Host,
     seen: Rc<RefCell<Seen>>,
+    /// The applications that have a process and have not connected: a scenario may name one that never comes.
+    expected: BTreeMap<ProcessId, String>,
 }
 
 impl Watched {
@@ -47,7 +49,7 @@ impl Watched {
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Seen>>) {
         let seen = Rc::<RefCell<Seen>>::default();
-        (Self { host, seen: Rc::clone(&seen) }, seen)
+        (Self { host, seen: Rc::clone(&seen), expected: BTreeMap::new() }, seen)
     }
 }
 
@@ -61,13 +63,18 @@ impl Gate for Watched {
     }
 
     fn admit(&mut self, name: &str, process: ProcessId) {
-        self.seen.borrow_mut().applications.admit(name, process);
+        self.expected.insert(process, name.to_owned());
         self.host.admit(name, process);
     }
 
     fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
         self.host.observe(event, source);
         let mut seen = self.seen.borrow_mut();
+        if matches!(event.fact, Fact::Network(NetworkFact::ConnectionOpened { .. }))
+            && let Some(name) = self.expected.remove(&event.process)
+        {
+            seen.applications.admit(&name, event.process);
+        }
         seen.applications.observe(event, self.host.last_sender());
         seen.refusals.observe(event);
         seen.is_cut_short |= !self.host.is_recording();

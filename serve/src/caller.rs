@@ -5,10 +5,18 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use mio::Waker;
 
+/// What waits for a call.
+#[derive(Debug)]
+enum Sleeper {
+    Host(Waker),
+    /// A thread without sockets, in [`std::thread::park`].
+    Parked(std::thread::Thread),
+}
+
 /// Wakes a served cluster from another thread.
 #[derive(Clone, Debug)]
 pub struct Caller {
-    waker: Arc<Waker>,
+    sleeper: Arc<Sleeper>,
     is_calling: Arc<AtomicBool>,
     notes: Arc<Mutex<Vec<String>>>,
     refusals: Arc<Mutex<Vec<String>>>,
@@ -16,7 +24,17 @@ pub struct Caller {
 
 impl Caller {
     pub(crate) fn new(waker: Waker) -> Self {
-        Self { waker: Arc::new(waker), is_calling: Arc::default(), notes: Arc::default(), refusals: Arc::default() }
+        Self::of(Sleeper::Host(waker))
+    }
+
+    /// Wakes this thread when it is parked: one that looks after clusters on other threads.
+    #[must_use]
+    pub fn of_this_thread() -> Self {
+        Self::of(Sleeper::Parked(std::thread::current()))
+    }
+
+    fn of(sleeper: Sleeper) -> Self {
+        Self { sleeper: Arc::new(sleeper), is_calling: Arc::default(), notes: Arc::default(), refusals: Arc::default() }
     }
 
     pub(crate) fn is_calling(&self) -> bool {
@@ -26,8 +44,11 @@ impl Caller {
     /// Ends [`Live::serve`](tribunal::live::Live::serve).
     pub fn call(&self) {
         self.is_calling.store(true, Ordering::Relaxed);
-        // The host looks at the flag at least ten times a second, so a lost call is only late.
-        let _ = self.waker.wake();
+        match &*self.sleeper {
+            // The host looks at the flag at least ten times a second, so a lost call is only late.
+            Sleeper::Host(waker) => drop(waker.wake()),
+            Sleeper::Parked(thread) => thread.unpark(),
+        }
     }
 
     /// To be called before what the call was for is looked at.

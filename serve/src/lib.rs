@@ -9,6 +9,7 @@
 //! * `apis`: one file for each family of APIs. They translate between Kafka's messages and those of the model.
 //! * `cluster`: what a broker knows that a translation needs: names and ids of topics, the addresses of brokers.
 //! * [`security`]: SASL and TLS, with the passwords and certificates for them. `rights`: those of a call's client.
+//! * `line`: the line to another served cluster, and which applications cross it.
 //! * [`limits`]: the settings of Kafka's socket server.
 //! * `definitions`: Kafka's own types, defaults and valid values of configuration keys.
 //! * `sessions`: incremental fetch sessions (KIP-227), which the model does not have.
@@ -27,6 +28,7 @@ mod definitions;
 mod endpoints;
 pub mod host;
 pub mod limits;
+mod line;
 mod open;
 mod port;
 mod recording;
@@ -38,5 +40,6 @@ mod sessions;
 pub use caller::Caller;
 pub use endpoints::{AddressError, Advertised, Endpoints};
 pub use host::Host;
+pub use line::OtherCluster;
 pub use open::{Listen, OpenError, Opened, now, open, open_at, open_protected};
 pub use served::Served;

@@ -22,9 +22,13 @@ const FETCH_MAX: &str = "fetch.max.bytes";
 /// The keys that have an effect here and in no simulated run.
 pub const HOST_KEYS: [&str; 4] = [IDLE_MAX, PER_IP_MAX, REQUEST_MAX, FETCH_MAX];
 
+/// The id of a cluster that is served alone.
+const CLUSTER_ID: &str = "TribunalServesTheseAAA";
+
 /// What the scenario sets for all brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HostSettings {
+    pub cluster_id: String,
     file: BTreeMap<&'static str, String>,
     /// The numbers of [`HOST_KEYS`] without what is set at run time.
     numbers: [u64; 4],
@@ -48,7 +52,7 @@ impl HostSettings {
             let default = || definitions::find(Owner::Broker, key)?.default;
             number(file.get(key).map(String::as_str).or_else(default).unwrap_or_default())
         });
-        Self { file, numbers }
+        Self { cluster_id: CLUSTER_ID.to_owned(), file, numbers }
     }
 
     /// The value in the broker's file.

@@ -10,6 +10,7 @@ use crate::security::{MECHANISMS_KEY, PortSecurity, Protected, Protection};
 use crate::{AddressError, Advertised, Caller, Endpoints, Host};
 
 /// A cluster that clients can connect to.
+#[derive(Clone, Debug)]
 pub struct Opened {
     pub caller: Caller,
     pub endpoints: Endpoints,

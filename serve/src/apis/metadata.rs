@@ -19,9 +19,6 @@ use tribunal_wire::{Uuid, Version};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, code, number_of, topic_of, uuid_of};
 
-/// The id of every served cluster, in the form of Kafka's.
-pub(super) const CLUSTER_ID: &str = "TribunalServesTheseAAA";
-
 /// The first version that asks for topics by their ids. Those before have a field for them, and refuse it.
 const TOPIC_IDS: i16 = 12;
 
@@ -90,7 +87,7 @@ fn metadata_body(reply: Reply, unknown: &[(Uuid, ErrorCode)], cluster: &BrokerCl
     let topics = reply.topics.into_iter().map(|topic| topic_of_answer(topic, alive));
     MetadataResponse {
         brokers: brokers.collect(),
-        cluster_id: Some(CLUSTER_ID.to_owned()),
+        cluster_id: Some(cluster.host.cluster_id.clone()),
         controller_id: controller_id(alive),
         topics: topics.chain(missing).collect(),
         ..Default::default()
@@ -138,7 +135,7 @@ pub(super) fn describe_cluster(request: DescribeClusterRequest, call: &ClientCal
             DescribeClusterBroker { broker_id: id.on_wire(), host, port, rack: cluster.rack(id), is_fenced, ..Default::default() }
         });
         let body = DescribeClusterResponse {
-            cluster_id: CLUSTER_ID.to_owned(),
+            cluster_id: cluster.host.cluster_id.clone(),
             controller_id: controller_id(reply.brokers),
             brokers: brokers.collect(),
             cluster_authorized_operations: cluster.operations(

@@ -9,7 +9,6 @@ use tribunal::protocol::{
 use tribunal_wire::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
 use tribunal_wire::messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 
-use super::metadata::CLUSTER_ID;
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{broker_of, code, number_of};
 
@@ -20,15 +19,15 @@ fn voter_of(id: i32) -> Option<VoterKey> {
 }
 
 /// A request may say which cluster it is for.
-fn is_for_another(cluster_id: Option<&str>) -> bool {
-    cluster_id.is_some_and(|id| id != CLUSTER_ID)
+fn is_for_another(cluster_id: Option<&str>, call: &ClientCall<'_>) -> bool {
+    cluster_id.is_some_and(|id| id != call.cluster.host.cluster_id)
 }
 
 pub(super) fn add(request: AddRaftVoterRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
     let answer =
         move |error_code| CallPlan::answer(&AddRaftVoterResponse { error_code, error_message: None, ..Default::default() }, at);
-    if is_for_another(request.cluster_id.as_deref()) {
+    if is_for_another(request.cluster_id.as_deref(), call) {
         return answer(code::INCONSISTENT_CLUSTER_ID);
     }
     match voter_of(request.voter_id) {
@@ -41,7 +40,7 @@ pub(super) fn remove(request: RemoveRaftVoterRequest, call: &ClientCall<'_>) -> 
     let at = call.at;
     let answer =
         move |error_code| CallPlan::answer(&RemoveRaftVoterResponse { error_code, error_message: None, ..Default::default() }, at);
-    if is_for_another(request.cluster_id.as_deref()) {
+    if is_for_another(request.cluster_id.as_deref(), call) {
         return answer(code::INCONSISTENT_CLUSTER_ID);
     }
     match voter_of(request.voter_id) {

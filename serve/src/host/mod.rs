@@ -36,6 +36,7 @@ use crate::cluster::BrokerCluster;
 use crate::connection::{Address, ClientConnection, End, Pending};
 use crate::endpoints::{AddressError, Endpoints};
 use crate::limits::{HostSettings, is_same};
+use crate::line::{OtherCluster, cluster_id};
 use crate::port::Port;
 use crate::recording::SessionRecording;
 use crate::security::PortSecurity;
@@ -92,6 +93,7 @@ pub struct Host {
     /// What was said about refused requests.
     refusals: BTreeSet<String>,
     next_idle_check: Instant,
+    other: Option<OtherCluster>,
 }
 
 impl Host {
@@ -132,6 +134,7 @@ impl Host {
             security: PortSecurity::default(),
             refusals: BTreeSet::new(),
             next_idle_check: now,
+            other: None,
         })
     }
 
@@ -143,6 +146,13 @@ impl Host {
     /// Lets the ports have TLS, SASL or both.
     pub(crate) fn protect(&mut self, security: PortSecurity) {
         self.security = security;
+    }
+
+    /// Makes this the cluster `name` of two. Both worlds have one time if they are given the same `clock`: a moment on the clock of the
+    /// wall, and their time at it, which neither has passed.
+    pub fn join(&mut self, name: &str, other: OtherCluster, clock: (std::time::Instant, Instant)) {
+        self.settings.cluster_id = cluster_id(name);
+        (self.other, self.began) = (Some(other), clock);
     }
 
     /// The addresses of the brokers.
@@ -324,7 +334,9 @@ impl Host {
         };
         let header = RequestHeader::read(&mut input, at.is_flexible).map_err(|_| End::Refused)?;
         let client = header.client_id.unwrap_or_default();
-        let name = if client.is_empty() { "client" } else { &client };
+        let far = self.other.as_ref().and_then(|other| other.process_for(&client));
+        let is_far = far.is_some();
+        let name = far.unwrap_or(if client.is_empty() { "client" } else { &client });
         let name = if self.applications.len() < APPLICATIONS_MAX || self.applications.contains_key(name) { name } else { OTHERS };
         let Some(process) = self.applications.entry(name.to_owned()).or_default() else {
             connection.parked = Some(frame);
@@ -360,6 +372,13 @@ impl Host {
             connection.is_in_parts = true;
             world.begin_call(number, u8::try_from(key).unwrap_or(u8::MAX));
         }
+        let plan = match plan {
+            // What the host can answer by itself has to cross the line as well, or it would pass a cut.
+            CallPlan::Answer(body) if is_far && key != versions::KEY => {
+                CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| CallPlan::Answer(body))
+            }
+            plan => plan,
+        };
         self.follow(token, plan, address, world)
     }
 
@@ -532,6 +551,10 @@ impl Gate for Host {
         let is_busy = world.has_arrivals() || !self.parked.is_empty();
         let wait = if is_busy { Duration::ZERO } else { Duration(next.since(self.now()).0.saturating_sub(AHEAD.0)).min(WAIT_MAX) };
         self.look_after_sockets(Wait::from_micros(wait.0), world);
+        // A command takes effect at the time of the world, which stands still while nothing happens in it: all servers may be down.
+        if self.caller.is_calling() {
+            self.pass_time(world);
+        }
         let waiting = self.applications.iter().filter(|(_, process)| process.is_none() && !self.parked.is_empty());
         Pace {
             newcomers: waiting.map(|(name, _)| name.clone()).collect(),
@@ -548,6 +571,7 @@ impl Gate for Host {
     fn observe(&mut self, event: &Event, source: &'static Location<'static>) {
         self.recording.observe(event, source);
         self.report_denial(event);
+        self.other.iter().for_each(|other| other.observe(event));
     }
 
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {

@@ -15,6 +15,7 @@ mod merge;
 mod museum;
 mod open;
 mod output;
+mod pair;
 mod problem;
 mod replay;
 mod run;

@@ -7,7 +7,7 @@ use tribunal::choice::Luck;
 use tribunal::event::Event;
 use tribunal::ids::Step;
 use tribunal::live::replay::is_session_file;
-use tribunal::scenario::{self, Scenario, ScenarioKind};
+use tribunal::scenario::{self, Scenario, ScenarioFile, ScenarioKind};
 use tribunal::trace::life::{self, RecordId};
 use tribunal::trace::{Names, PROGRAM, Trace, TraceError};
 use tribunal::trial::{Outcome, Trial};
@@ -132,6 +132,12 @@ impl Changes {
 
 /// Finds an embedded scenario by name, or reads a file.
 pub(crate) fn find(name: &str) -> Result<Scenario, Problem> {
+    let file = find_file(name)?;
+    Ok(Scenario::read(&file.text, &file.name)?)
+}
+
+/// The text of such a scenario.
+pub(crate) fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if is_trace(Path::new(name)) {
         if is_session_file(Path::new(name)) {
             let help = "`tribunal replay` runs it again; watch, explain and check read it too";
@@ -141,13 +147,13 @@ pub(crate) fn find(name: &str) -> Result<Scenario, Problem> {
         return Err(Problem::with_help(format!("{name} is a trace, not a scenario"), help));
     }
     if Path::new(name).exists() {
-        return Ok(Scenario::load(Path::new(name))?);
+        return Ok(ScenarioFile::load(Path::new(name))?);
     }
     if let Some((name, text)) = scenario::embedded(name) {
-        return Ok(Scenario::read(text, &format!("{name}.toml"))?);
+        return Ok(ScenarioFile { name: format!("{name}.toml"), text: text.to_owned() });
     }
     if name.contains('/') || name.ends_with(".toml") {
-        return Ok(Scenario::load(Path::new(name))?);
+        return Ok(ScenarioFile::load(Path::new(name))?);
     }
     Err(Problem::with_help(format!("there is no scenario or file `{name}`"), suggestion(name)))
 }

@@ -446,12 +446,27 @@ pub(super) fn note_unused(options: &mut Options, action: &str, names: &str) {
 pub struct Completer {
     /// Topics, groups and servers.
     pub(super) names: Vec<String>,
+    /// With several clusters: the name of each, and what completes its lines.
+    pub(super) clusters: Vec<(String, Completer)>,
 }
 
 impl Completer {
+    /// For lines such as `crash west/b1` and `west topics list`.
+    pub fn of_clusters(clusters: impl Iterator<Item = (String, Self)>) -> Self {
+        let clusters: Vec<(String, Self)> = clusters.collect();
+        let within = clusters.iter().flat_map(|(cluster, own)| own.names.iter().map(move |name| format!("{cluster}/{name}")));
+        Self { names: clusters.iter().map(|(cluster, _)| cluster.clone()).chain(within).collect(), clusters }
+    }
+
     /// Returns where the last word starts, in bytes, and its completions.
     #[must_use]
     pub fn complete(&self, line: &str) -> (usize, Vec<String>) {
+        for (cluster, own) in &self.clusters {
+            if let Some(rest) = line.strip_prefix(cluster.as_str()).and_then(|rest| rest.strip_prefix(' ')) {
+                let (start, words) = own.complete(rest);
+                return (line.len() - rest.len() + start, words);
+            }
+        }
         let start = line.rfind(char::is_whitespace).map_or(0, |index| index + 1);
         let beginning = line.get(start..).unwrap_or_default();
         let first = line.split_whitespace().next().filter(|_| start > 0);
@@ -506,7 +521,10 @@ mod tests {
 
     #[test]
     fn words_are_completed_by_the_command_before_them() {
-        let completer = Completer { names: vec!["payments".to_owned(), "b1".to_owned()] };
+        let completer = Completer { names: vec!["payments".to_owned(), "b1".to_owned()], clusters: Vec::new() };
+        let two = Completer::of_clusters(["west", "east"].into_iter().map(|name| (name.to_owned(), completer.clone())));
+        assert_eq!(two.complete("crash east/b"), (6, vec!["east/b1 ".to_owned()]));
+        assert_eq!(two.complete("west consume pay"), (13, vec!["payments ".to_owned()]));
         assert_eq!(completer.complete("topi").1, ["topics "]);
         assert_eq!(completer.complete("topics cr"), (7, vec!["create ".to_owned()]));
         assert_eq!(completer.complete("consume pay"), (8, vec!["payments ".to_owned()]));

@@ -42,3 +42,4 @@ mod words;
 
 pub use commands::Completer;
 pub use session::{AfterLine, LineReply, PromptSession};
+pub use words::split_words;

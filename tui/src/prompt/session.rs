@@ -65,6 +65,17 @@ impl PromptSession {
         self.cluster.live.serve();
     }
 
+    /// The cluster, for what no line of the prompt does.
+    pub fn live_mut(&mut self) -> &mut Live {
+        &mut self.cluster.live
+    }
+
+    /// Whether the next line is the input of a producer, or continues one that ended with a backslash.
+    #[must_use]
+    pub fn is_within_command(&self) -> bool {
+        self.input.is_some() || !self.continued.is_empty()
+    }
+
     /// Whether the cluster cannot run on.
     #[must_use]
     pub fn is_over(&self) -> bool {
@@ -178,13 +189,13 @@ impl PromptSession {
     /// The text before a line on a terminal: the simulated time, or `>` if the line continues something.
     #[must_use]
     pub fn prompt(&self) -> String {
-        if self.input.is_some() || !self.continued.is_empty() { ">".to_owned() } else { format!("{}> ", self.cluster.live.now()) }
+        if self.is_within_command() { ">".to_owned() } else { format!("{}> ", self.cluster.live.now()) }
     }
 
     /// Completes the next line.
     #[must_use]
     pub fn completer(&self) -> Completer {
-        Completer { names: self.cluster.names() }
+        Completer { names: self.cluster.names(), clusters: Vec::new() }
     }
 
     /// Ends the current command when it is set, as by Ctrl-C.

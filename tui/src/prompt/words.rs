@@ -21,6 +21,12 @@ pub(super) fn split(line: &str) -> Result<Vec<String>, CommandError> {
     Ok(words)
 }
 
+/// The words of a line as the prompt reads them. `None`: a quote is not closed.
+#[must_use]
+pub fn split_words(line: &str) -> Option<Vec<String>> {
+    split(line).ok()
+}
+
 /// Splits a line before the here-document operator at its end (`<<EOF`, `<<-EOF`, `<< 'EOF'`). Returns also the delimiter.
 pub(super) fn here_document(line: &str) -> (&str, Option<String>) {
     // `<<<` is another operator, and within quotes there is none.

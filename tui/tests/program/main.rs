@@ -15,3 +15,4 @@ mod shell_answers;
 mod shell_input;
 mod shell_terminal;
 mod terminal_held;
+mod two_clusters;

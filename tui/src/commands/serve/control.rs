@@ -13,8 +13,9 @@ use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use serde::Deserialize;
 use serde_json::json;
 use tribunal_serve::Caller;
-use tribunal_tui::prompt::{AfterLine, LineReply, PromptSession};
+use tribunal_tui::prompt::{AfterLine, LineReply};
 
+use super::console::Console;
 use crate::commands::problem::Problem;
 
 /// The longest line.
@@ -81,7 +82,7 @@ impl Control {
     }
 
     /// Carries out what has been asked for. False for the end of the program.
-    pub(super) fn obey(&self, session: &mut PromptSession) -> bool {
+    pub(super) fn obey(&self, session: &mut dyn Console) -> bool {
         while let Ok((order, answer)) = self.orders.try_recv() {
             let reply = match order {
                 ControlOrder::Command(line) => session.execute(&line),

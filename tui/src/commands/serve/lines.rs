@@ -4,10 +4,11 @@ use std::io::IsTerminal as _;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 
 use tribunal_serve::Caller;
-use tribunal_tui::prompt::{Completer, PromptSession};
+use tribunal_tui::prompt::Completer;
 
 use super::super::shell::edit::{Edited, LineEditor};
 use super::super::shell::input::{NextLine, PipedLines};
+use super::console::Console;
 
 pub(super) enum ConsoleLine {
     /// Without its line end.
@@ -48,7 +49,7 @@ impl ConsoleLines {
 
     /// Begins to read standard input.
     #[allow(clippy::disallowed_methods, reason = "it waits for input, and no run depends on it")]
-    pub(super) fn read(caller: &Caller, session: &PromptSession) -> Self {
+    pub(super) fn read(caller: &Caller, session: &dyn Console) -> Self {
         let (sender, lines) = channel();
         let caller = caller.clone();
         let is_terminal = std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
@@ -84,15 +85,15 @@ impl ConsoleLines {
     }
 
     /// The reply to a line is printed: the next one may be typed.
-    pub(super) fn answered(&self, session: &PromptSession) {
+    pub(super) fn answered(&self, session: &dyn Console) {
         self.next_prompt(session)();
     }
 
     /// Lets the next line be typed when it is called, from any thread.
-    pub(super) fn next_prompt(&self, session: &PromptSession) -> impl FnOnce() + Send + 'static {
-        let (prompts, next) = (self.prompts.clone(), (session.prompt(), session.completer()));
+    pub(super) fn next_prompt(&self, session: &dyn Console) -> impl FnOnce() + Send + use<> {
+        let prompt = self.prompts.clone().map(|prompts| (prompts, session.next_prompt()));
         move || {
-            if let Some(prompts) = prompts {
+            if let Some((prompts, next)) = prompt {
                 // The thread ends with the input, and then there is no next line.
                 let _ = prompts.send(next);
             }

@@ -11,7 +11,7 @@ use tribunal_serve::security::{Protected, Protection, Protocol, UserFiles};
 use crate::commands::output;
 use crate::commands::problem::Problem;
 
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub(super) struct SecurityOptions {
     /// Let the ports have TLS, and write certificates and the settings of clients to this folder. With users it is SASL_SSL, and their
     /// passwords are there, too.
@@ -46,6 +46,12 @@ pub(in crate::commands) fn users_of(scenario: Option<&Scenario>) -> Vec<&str> {
 }
 
 impl SecurityOptions {
+    /// For one cluster of two, which has its own certificates and passwords, in a folder with its name.
+    pub(super) fn of_cluster(&self, name: &str) -> Self {
+        let own = |folder: &Option<PathBuf>| folder.as_ref().map(|folder| folder.join(name));
+        Self { tls: own(&self.tls), passwords: own(&self.passwords), ..self.clone() }
+    }
+
     /// The cluster with the users of the options, and how its ports are protected. Errors: users without a folder, or the reverse.
     pub(super) fn apply(
         &self,

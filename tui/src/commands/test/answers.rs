@@ -9,8 +9,11 @@ use crate::commands::problem::Problem;
 
 /// Reads an option as a scenario has it. Errors: what is wrong with it.
 pub(super) fn read(text: &str) -> Result<String, String> {
+    // With two clusters the name of one stands before the API.
+    let (cluster, text) =
+        text.split_at(text.find(['/', '=']).filter(|at| text.as_bytes().get(*at) == Some(&b'/')).map_or(0, |at| at + 1));
     let text = in_units_of_scenarios(text);
-    AnswerSpec::read(&text).map(|_| text)
+    AnswerSpec::read(&text).map(|_| format!("{cluster}{text}"))
 }
 
 /// Scenarios know fewer names of units: `2s`, where the option has always taken `2sec` as well.

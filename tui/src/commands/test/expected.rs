@@ -6,7 +6,7 @@ use std::time::Duration as Wait;
 use serde_json::{Value, json};
 use tribunal::event::Names;
 use tribunal::time::Duration;
-use tribunal_serve::application::{Applications, Contents, Findings};
+use tribunal_serve::application::{Applications, Compared, Contents, Findings};
 
 use crate::commands::output::in_line;
 use crate::commands::problem::Problem;
@@ -17,21 +17,21 @@ const NAMED: usize = 3;
 /// A topic with so many records: `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Count {
-    topic: String,
+    pub(super) topic: String,
     records: u64,
 }
 
 /// Each record of a topic becomes one of another: `orders=parcels`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Each {
-    from: String,
-    to: String,
+    pub(super) from: String,
+    pub(super) to: String,
 }
 
 /// The last value of each key of a topic, in a file: `stock=stock.txt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LastValues {
-    topic: String,
+    pub(super) topic: String,
     file: PathBuf,
 }
 
@@ -75,8 +75,11 @@ impl Each {
 
     /// `may_repeat`: a record may have several results, as with "at least once".
     pub(super) fn judge(&self, applications: &Applications, names: &Names, may_repeat: bool) -> Judged {
+        self.judge_compared(&applications.compare(names, &self.from, &self.to), may_repeat)
+    }
+
+    pub(super) fn judge_compared(&self, compared: &Compared, may_repeat: bool) -> Judged {
         let Self { from, to } = self;
-        let compared = applications.compare(names, from, to);
         let one = if may_repeat { "at least one" } else { "one" };
         let instead = match compared.read {
             // Nothing was tried, and nothing may be praised.

@@ -54,7 +54,7 @@ impl Application {
     /// Errors: the command cannot be started.
     pub(super) fn start(
         command: &[String],
-        variables: Vec<(&str, std::ffi::OsString)>,
+        variables: Vec<(String, std::ffi::OsString)>,
         limit: Duration,
         is_quiet: bool,
         (caller, interrupt): (Caller, &Interrupt),

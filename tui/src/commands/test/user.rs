@@ -11,7 +11,7 @@ use tribunal_serve::security::{Protected, Protection, Protocol, UserFiles};
 use crate::commands::problem::Problem;
 use crate::commands::serve::security::{check_name, user_name, users_of};
 
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub(super) struct UserOptions {
     /// Let the command log in as one of the scenario's [[users]]; if it has none, as a user who may do everything. It gets
     /// KAFKA_SECURITY_PROTOCOL, KAFKA_SASL_MECHANISM, KAFKA_USER and KAFKA_PASSWORD_FILE, and all settings in the files

@@ -36,6 +36,8 @@ pub(super) struct Report<'a> {
     pub(super) end: End,
     pub(super) took: Duration,
     pub(super) allowed: &'a [Allowed],
+    /// The reason if no client has connected.
+    pub(super) never_connected: String,
 }
 
 impl Report<'_> {
@@ -50,7 +52,7 @@ impl Report<'_> {
         let is_allowed = |word: &str| self.allowed.iter().any(|allowed| allowed.word() == word);
         let found = self.findings.complaints().into_iter().chain(unused).filter(|(word, _)| !is_allowed(word));
         // A program that reads its address from elsewhere has tested nothing here.
-        let idle = (self.findings.clients == 0).then_some("it never connected to KAFKA_BOOTSTRAP_SERVERS, so nothing was tested");
+        let idle = (self.findings.clients == 0).then_some(self.never_connected.as_str());
         let cut_short = self.is_cut_short.then_some("the run was too long to be judged whole; its trace has no more room");
         let expected = self.expected.iter().filter_map(|judged| judged.instead.as_deref());
         idle.into_iter().chain(cut_short).chain(found.map(|(_, why)| why)).chain(expected).collect()

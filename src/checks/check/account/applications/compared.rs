@@ -26,10 +26,13 @@ pub struct Compared {
     pub unknown: Vec<String>,
 }
 
+/// The records of a topic, by what tells them from others. They can be compared with those of another cluster.
+#[derive(Clone, Debug, Default)]
+pub struct TopicRecords(BTreeMap<Vec<u8>, Named>);
+
 /// The records with one name.
 #[derive(Clone, Copy, Debug)]
-struct Named<'a> {
-    name: &'a [u8],
+struct Named {
     count: u64,
     /// The place of the first among all that were sent.
     number: u64,
@@ -40,16 +43,16 @@ impl Applications {
         self.partitions().filter(move |partition| names.topic(partition.topic) == topic)
     }
 
-    /// The records of a topic, by what tells them from others.
-    fn records_of(&self, names: &Names, topic: &str) -> BTreeMap<&[u8], Named<'_>> {
+    #[must_use]
+    pub fn records(&self, names: &Names, topic: &str) -> TopicRecords {
         let mut records = BTreeMap::new();
         for sent in self.partitions_of(names, topic).flat_map(|partition| self.stored(partition)) {
             let (name, number) = (sent.name(), sent.number());
-            let named: &mut Named<'_> = records.entry(name).or_insert(Named { name, count: 0, number });
+            let named: &mut Named = records.entry(name.to_vec()).or_insert(Named { count: 0, number });
             named.count += 1;
             named.number = named.number.min(number);
         }
-        records
+        TopicRecords(records)
     }
 
     /// How many records of applications the readers of a topic get.
@@ -61,20 +64,7 @@ impl Applications {
     /// Whether each record of one topic has become one of another: both have the same key, or the same value where they have no key.
     #[must_use]
     pub fn compare(&self, names: &Names, from: &str, to: &str) -> Compared {
-        let (read, written) = (self.records_of(names, from), self.records_of(names, to));
-        let mut compared = Compared { read: read.values().map(|named| named.count).sum(), ..Compared::default() };
-        let repeat = |record: &Named<'_>, times: u64| {
-            let name = String::from_utf8_lossy(record.name).into_owned();
-            std::iter::repeat_n(name, usize::try_from(times).unwrap_or(usize::MAX))
-        };
-        for record in in_order(read.values()) {
-            let found = written.get(record.name).map_or(0, |found| found.count);
-            compared.missing.extend(repeat(record, record.count.saturating_sub(found)));
-            compared.repeated.extend(repeat(record, found.saturating_sub(record.count)));
-        }
-        let unknown = in_order(written.values().filter(|record| !read.contains_key(record.name)));
-        compared.unknown = unknown.into_iter().flat_map(|record| repeat(record, record.count)).collect();
-        compared
+        self.records(names, from).compare(&self.records(names, to))
     }
 
     /// The last value of each key of a topic. A key whose last record is a tombstone has none.
@@ -99,9 +89,29 @@ impl Applications {
     }
 }
 
-fn in_order<'a>(records: impl Iterator<Item = &'a Named<'a>>) -> Vec<&'a Named<'a>> {
-    let mut records: Vec<&Named<'_>> = records.collect();
-    records.sort_by_key(|record| record.number);
+impl TopicRecords {
+    /// As [`Applications::compare`].
+    #[must_use]
+    pub fn compare(&self, Self(written): &Self) -> Compared {
+        let Self(read) = self;
+        let mut compared = Compared { read: read.values().map(|named| named.count).sum(), ..Compared::default() };
+        let repeat = |name: &[u8], times: u64| {
+            std::iter::repeat_n(String::from_utf8_lossy(name).into_owned(), usize::try_from(times).unwrap_or(usize::MAX))
+        };
+        for (name, record) in in_order(read.iter()) {
+            let found = written.get(name).map_or(0, |found| found.count);
+            compared.missing.extend(repeat(name, record.count.saturating_sub(found)));
+            compared.repeated.extend(repeat(name, found.saturating_sub(record.count)));
+        }
+        let unknown = in_order(written.iter().filter(|(name, _)| !read.contains_key(*name)));
+        compared.unknown = unknown.into_iter().flat_map(|(name, record)| repeat(name, record.count)).collect();
+        compared
+    }
+}
+
+fn in_order<'a>(records: impl Iterator<Item = (&'a Vec<u8>, &'a Named)>) -> Vec<(&'a Vec<u8>, &'a Named)> {
+    let mut records: Vec<_> = records.collect();
+    records.sort_by_key(|(_, record)| record.number);
     records
 }
 

@@ -1,0 +1,224 @@
+//! Which of two clusters a line of the prompt is for, and what each of them is told.
+
+use std::path::Path;
+
+use tribunal_tui::files::quoted;
+use tribunal_tui::prompt::split_words;
+
+use crate::commands::pair::file_of;
+
+/// Commands whose words are all processes.
+const OF_PROCESSES: [&str; 6] = ["crash", "power-off", "restart", "stop", "pause", "resume"];
+/// Commands with two sides.
+const OF_LINKS: [&str; 4] = ["cut", "loss", "delay", "heal"];
+/// Commands whose first word is a process.
+const OF_CLOCKS: [&str; 2] = ["skew", "drift"];
+/// Commands that are the same in both.
+const OF_NEITHER: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
+
+#[derive(Clone, Debug)]
+pub(super) struct Router {
+    pub(super) names: [String; 2],
+    /// The addresses of the brokers of each, with commas.
+    pub(super) bootstraps: [String; 2],
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Route {
+    /// The index of a cluster and its line. The reply is shown as it is.
+    One(usize, String),
+    /// The same for each that is concerned. The replies are shown with the names of their clusters.
+    Each(Vec<(usize, String)>),
+}
+
+impl Router {
+    /// Errors: the line does not say which cluster it is for.
+    pub(super) fn route(&self, line: &str) -> Result<Route, String> {
+        let (first, rest) = line.trim_start().split_once(char::is_whitespace).unwrap_or((line.trim(), ""));
+        if let Some(index) = self.index_of(first) {
+            return Ok(Route::One(index, rest.to_owned()));
+        }
+        // Either cluster says what is wrong with a line that has no words.
+        let words = split_words(line).unwrap_or_default();
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        let to_both = || Ok(Route::Each(vec![(0, line.to_owned()), (1, line.to_owned())]));
+        match words[..] {
+            [] => Ok(Route::One(0, line.to_owned())),
+            [command, ..] if OF_NEITHER.contains(&command) => Ok(Route::One(0, line.to_owned())),
+            ["status"] | ["heal"] | ["heal", "all"] => to_both(),
+            ["save", file] => {
+                let line = |name: &String| format!("save {}", quoted(&file_of(Path::new(file), name).to_string_lossy()));
+                Ok(Route::Each(self.names.iter().map(line).enumerate().collect()))
+            }
+            [command, ref targets @ ..] if OF_PROCESSES.contains(&command) && !targets.is_empty() => {
+                self.processes(command, targets)
+            }
+            [command, one, other, ..] if OF_LINKS.contains(&command) && self.index_of(one).and(self.index_of(other)).is_some() => {
+                to_both()
+            }
+            [command, ..] if OF_LINKS.contains(&command) || OF_CLOCKS.contains(&command) => self.within_one(line, &words),
+            _ => self.by_address(&words).map(|index| Route::One(index, line.to_owned())).ok_or_else(|| self.which(line)),
+        }
+    }
+
+    /// The same for the keys of a `[[faults]]` table.
+    pub(super) fn route_fault(&self, keys: &str) -> Result<Vec<(usize, String)>, String> {
+        let [west, east] = &self.names;
+        let has = |text: String| ['"', '\''].iter().any(|quote| keys.contains(&text.replace('"', &quote.to_string())));
+        let named = |form: fn(&str) -> String| -> Vec<usize> { (0..2).filter(|index| has(form(self.name(*index)))).collect() };
+        let table: toml::Table = keys.parse().map_err(|error: toml::de::Error| format!("this is not TOML: {}", error.message()))?;
+        let is_link = ["cut", "loss", "delay", "duplicate"].iter().any(|key| table.contains_key(*key));
+        match (&named(|name| format!("\"{name}/"))[..], &named(|name| format!("\"{name}\""))[..]) {
+            ([index], _) | ([], [index]) => {
+                let name = self.name(*index);
+                Ok(vec![(*index, keys.replace(&format!("\"{name}/"), "\"").replace(&format!("'{name}/"), "'"))])
+            }
+            ([], [_, _]) if is_link => Ok(vec![(0, keys.to_owned()), (1, keys.to_owned())]),
+            _ => Err(format!("a fault strikes one cluster or the line: crash = \"{west}/b1\", cut = [\"{west}\", \"{east}\"]")),
+        }
+    }
+
+    pub(super) fn name(&self, index: usize) -> &str {
+        self.names.get(index).map_or("", String::as_str)
+    }
+
+    fn index_of(&self, name: &str) -> Option<usize> {
+        self.names.iter().position(|known| known == name)
+    }
+
+    /// `west/b1` as the index of its cluster, and `b1`.
+    fn split<'w>(&self, word: &'w str) -> Option<(usize, &'w str)> {
+        let (cluster, rest) = word.split_once('/')?;
+        Some((self.index_of(cluster)?, rest))
+    }
+
+    /// `crash west/b1 east/b2`, `power-off west`.
+    fn processes(&self, command: &str, targets: &[&str]) -> Result<Route, String> {
+        let mut lines: Vec<(usize, String)> = Vec::new();
+        for target in targets {
+            // `stop` takes a name without brackets for that of a consumer.
+            let whole = if command == "stop" { format!("region({target})") } else { (*target).to_owned() };
+            let found = self.split(target).or_else(|| Some((self.index_of(target)?, whole.as_str())));
+            let (index, target) = found.ok_or_else(|| self.which_process(command, target))?;
+            match lines.iter_mut().find(|(other, _)| *other == index) {
+                Some((_, line)) => *line += &format!(" {}", quoted(target)),
+                None => lines.push((index, format!("{command} {}", quoted(target)))),
+            }
+        }
+        Ok(Route::Each(lines))
+    }
+
+    /// `cut west/b1 west/b2,west/b3`, `cut west/b1 east`, `skew west/b1 2h`.
+    fn within_one(&self, line: &str, words: &[&str]) -> Result<Route, String> {
+        let mut clusters = Vec::new();
+        let mut bare = |name: &str| {
+            let found = self.split(name);
+            clusters.extend(found.map(|(index, _)| index));
+            found.map_or(name, |(_, rest)| rest).to_owned()
+        };
+        let words: Vec<String> = words.iter().map(|word| word.split(',').map(&mut bare).collect::<Vec<_>>().join(",")).collect();
+        let [west, east] = &self.names;
+        match clusters.first() {
+            None => Err(self.which(line)),
+            Some(index) if clusters.iter().all(|other| other == index) => {
+                Ok(Route::Each(vec![(*index, words.iter().map(|word| quoted(word).to_string()).collect::<Vec<_>>().join(" "))]))
+            }
+            Some(_) => Err(format!(
+                "the servers of two clusters do not talk to each other: `cut {west} {east}` cuts the applications between them, and `cut \
+                 {west}/b1 {east}` those of one broker"
+            )),
+        }
+    }
+
+    /// The cluster that has the port of `--bootstrap-server`.
+    fn by_address(&self, words: &[&str]) -> Option<usize> {
+        let at = words.iter().position(|word| word.starts_with("--bootstrap-server"))?;
+        let value = words.get(at)?.split_once('=').map(|(_, value)| value).or_else(|| words.get(at + 1).copied())?;
+        let port = |address: &str| address.rsplit_once(':').map(|(_, port)| port.to_owned());
+        let wanted = port(value.split(',').next()?)?;
+        self.bootstraps.iter().position(|brokers| brokers.split(',').filter_map(port).any(|known| known == wanted))
+    }
+
+    fn which(&self, line: &str) -> String {
+        let ([west, east], line) = (&self.names, line.trim());
+        format!("there are two clusters: write `{west} {line}` or `{east} {line}`; `help` lists all commands")
+    }
+
+    fn which_process(&self, command: &str, target: &str) -> String {
+        let [west, east] = &self.names;
+        let bare = target.split_once('/').map_or(target, |(_, bare)| bare);
+        format!("`{target}` names neither of the two clusters: write `{command} {west}/{bare}` or `{command} {east}/{bare}`")
+    }
+
+    /// What `help` adds.
+    pub(super) fn help(&self) -> String {
+        let [west, east] = &self.names;
+        [
+            (format!("{west} topics list"), "any command, for one cluster"),
+            (format!("crash {west}/b1"), "a fault of a process of one cluster"),
+            (format!("power-off {west}"), "a fault of all its servers"),
+            (format!("cut {west} {east}"), "cuts the line between them (also: delay, loss)"),
+            ("status, heal, save FILE".to_owned(), "for both"),
+        ]
+        .iter()
+        .fold("With two clusters:".to_owned(), |text, (form, effect)| format!("{text}\n  {form:<25} {effect}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn router() -> Router {
+        Router { names: ["west", "east"].map(str::to_owned), bootstraps: ["h:9092,h:9093", "h:9192,h:9193"].map(str::to_owned) }
+    }
+
+    /// The words that each cluster gets.
+    fn routed(line: &str) -> Result<Vec<String>, String> {
+        let lines = match router().route(line)? {
+            Route::One(index, line) => vec![(index, line)],
+            Route::Each(lines) => lines,
+        };
+        Ok(lines.iter().map(|(index, line)| format!("{index} {}", split_words(line).unwrap_or_default().join(" "))).collect())
+    }
+
+    #[test]
+    fn a_line_goes_to_the_clusters_that_it_names() {
+        let cases: [(&str, &[&str]); 10] = [
+            ("east produce t west/b1", &["1 produce t west/b1"]),
+            ("crash west/b1 east/leader(t-0) west/b2", &["0 crash b1 b2", "1 crash leader(t-0)"]),
+            ("power-off west", &["0 power-off west"]),
+            ("stop east", &["1 stop region(east)"]),
+            ("cut west east --one-way", &["0 cut west east --one-way", "1 cut west east --one-way"]),
+            ("cut west/b1,west/b2 east", &["0 cut b1,b2 east"]),
+            ("skew east/b1 +2h", &["1 skew b1 +2h"]),
+            ("heal", &["0 heal", "1 heal"]),
+            ("save 'my run.trace'", &["0 save my run-west.trace", "1 save my run-east.trace"]),
+            ("kafka-topics.sh --bootstrap-server localhost:9193", &["1 kafka-topics.sh --bootstrap-server localhost:9193"]),
+        ];
+        for (line, expected) in cases {
+            assert_eq!(routed(line).expect(line), expected);
+        }
+    }
+
+    #[test]
+    fn a_line_that_names_no_cluster_is_told_what_to_write() {
+        for (line, help) in [
+            ("crash b1", "`crash west/b1` or `crash east/b1`"),
+            ("crash north/b1", "`crash west/b1`"),
+            ("topics list", "`west topics list`"),
+            ("cut b1 b2", "`east cut b1 b2`"),
+            ("cut west/b1 east/b1", "`cut west east`"),
+        ] {
+            assert!(routed(line).is_err_and(|why| why.contains(help)), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_fault_goes_to_its_cluster_and_one_of_the_line_to_both() {
+        let router = router();
+        assert_eq!(router.route_fault("crash = 'east/b1'"), Ok(vec![(1, "crash = 'b1'".to_owned())]));
+        assert_eq!(router.route_fault("cut = [\"west\", \"east\"]").map(|each| each.len()), Ok(2));
+        assert!(router.route_fault("crash = \"b1\"").is_err() && router.route_fault("crash = [\"west\", \"east\"]").is_err());
+    }
+}

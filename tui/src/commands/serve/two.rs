@@ -1,0 +1,149 @@
+//! The prompt of two clusters. `routing` says which of them a line is for.
+
+use std::path::Path;
+
+use tribunal::live::Live;
+use tribunal_tui::prompt::{AfterLine, Completer, LineReply, PromptSession};
+
+use super::console::Console;
+use super::routing::{Route, Router};
+use super::{print_notes, print_refusals};
+use crate::commands::pair::labelled;
+use crate::commands::pair::thread::{ClusterThread, Hosted, rest};
+use crate::commands::problem::Problem;
+
+impl Hosted for PromptSession {
+    fn live(&mut self) -> &mut Live {
+        self.live_mut()
+    }
+}
+
+pub(super) struct TwoClusters {
+    pub(super) clusters: [ClusterThread<PromptSession>; 2],
+    router: Router,
+    /// The cluster that the last line was for.
+    last: usize,
+    /// The next line is for the same cluster: it is the input of a producer.
+    is_continued: bool,
+    /// The lines before this one that ended with a backslash. Only the whole says which cluster it is for.
+    beginning: String,
+}
+
+impl TwoClusters {
+    pub(super) fn of(clusters: [ClusterThread<PromptSession>; 2]) -> Self {
+        let names = clusters.each_ref().map(|cluster| cluster.name.clone());
+        let bootstraps = clusters.each_ref().map(|cluster| cluster.opened.bootstrap.clone());
+        Self { clusters, router: Router { names, bootstraps }, last: 0, is_continued: false, beginning: String::new() }
+    }
+
+    fn cluster(&self, index: usize) -> &ClusterThread<PromptSession> {
+        let [first, second] = &self.clusters;
+        if index == 0 { first } else { second }
+    }
+
+    /// Gives a text to one cluster.
+    fn tell(&self, index: usize, text: String, run: fn(&mut PromptSession, &str) -> LineReply) -> (LineReply, bool) {
+        let replied = self.cluster(index).ask(move |session| (run(session, &text), session.is_within_command()));
+        replied.unwrap_or_else(|_| (refusal(format!("the cluster {} has ended", self.router.name(index))), false))
+    }
+
+    /// Joins the replies of several clusters. `is_one_enough`: those that fail are left out, unless all do.
+    fn tell_each(
+        &self,
+        texts: Vec<(usize, String)>,
+        run: fn(&mut PromptSession, &str) -> LineReply,
+        is_one_enough: bool,
+    ) -> LineReply {
+        let mut replies: Vec<_> = texts.into_iter().map(|(index, text)| (index, self.tell(index, text, run).0)).collect();
+        if is_one_enough && replies.iter().any(|(_, reply)| !reply.is_error) {
+            replies.retain(|(_, reply)| !reply.is_error);
+        }
+        let texts = replies.iter().map(|(index, reply)| labelled(self.router.name(*index), &reply.text));
+        let text = texts.filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n");
+        LineReply { text, is_error: replies.iter().any(|(_, reply)| reply.is_error), next: AfterLine::Continue }
+    }
+
+    /// Says that a fault of the line has nothing to strike, and how an application gets there.
+    fn note_of_line(&self) -> String {
+        let [west, east] = &self.router.names;
+        format!(
+            "\nnote: no application has crossed the line yet. MirrorMaker does, and so does a client of {west} whose client.id begins with \
+             `{east}-`"
+        )
+    }
+}
+
+fn refusal(text: String) -> LineReply {
+    LineReply { text, is_error: true, next: AfterLine::Continue }
+}
+
+impl Console for TwoClusters {
+    fn serve(&mut self) -> Result<(), Problem> {
+        rest();
+        for cluster in &self.clusters {
+            print_notes(&cluster.opened.caller, &format!("{}: ", cluster.name))?;
+            print_refusals(&cluster.opened.caller);
+        }
+        Ok(())
+    }
+
+    fn ending(&self) -> Option<String> {
+        let cluster = self.clusters.iter().find(|cluster| cluster.is_over())?;
+        Some(labelled(&cluster.name, &cluster.ask(|session| session.ending()).unwrap_or_else(|_| "it has ended".to_owned())))
+    }
+
+    fn execute(&mut self, line: &str) -> LineReply {
+        if let Some(beginning) = line.trim_end().strip_suffix('\\').filter(|_| !self.is_continued) {
+            self.beginning += &format!("{beginning} ");
+            return LineReply { text: String::new(), is_error: false, next: AfterLine::Continue };
+        }
+        let line = &(std::mem::take(&mut self.beginning) + line);
+        let route = if self.is_continued { Ok(Route::One(self.last, line.to_owned())) } else { self.router.route(line) };
+        let command = line.split_whitespace().next().filter(|_| !self.is_continued).unwrap_or_default();
+        match route {
+            Ok(Route::One(index, text)) => {
+                let (mut reply, is_continued) = self.tell(index, text, PromptSession::execute);
+                if command == "help" && line.trim() == command {
+                    reply.text += &format!("\n{}", self.router.help());
+                }
+                (self.last, self.is_continued) = (index, is_continued);
+                reply
+            }
+            Ok(Route::Each(lines)) => {
+                let is_of_line = lines.len() == 2 && ["cut", "loss", "delay"].contains(&command);
+                let mut reply = self.tell_each(lines, PromptSession::execute, command == "heal");
+                if is_of_line && !reply.is_error && !self.cluster(0).is_line_crossed() {
+                    reply.text += &self.note_of_line();
+                }
+                reply
+            }
+            Err(why) => refusal(format!("ERROR INVALID_REQUEST: {why}")),
+        }
+    }
+
+    fn strike(&mut self, keys: &str) -> LineReply {
+        self.router.route_fault(keys).map_or_else(refusal, |each| self.tell_each(each, PromptSession::strike, false))
+    }
+
+    fn reject_line(&mut self, why: &str) -> LineReply {
+        let (reply, is_continued) = self.tell(self.last, why.to_owned(), PromptSession::reject_line);
+        self.is_continued = is_continued;
+        self.beginning.clear();
+        reply
+    }
+
+    fn next_prompt(&self) -> (String, Completer) {
+        let (prompt, _) = self.cluster(self.last).ask(|session| session.next_prompt()).unwrap_or_default();
+        let completers = self
+            .clusters
+            .iter()
+            .map(|cluster| (cluster.name.clone(), cluster.ask(|session| session.completer()).unwrap_or_default()));
+        (if self.beginning.is_empty() { prompt } else { ">".to_owned() }, Completer::of_clusters(completers))
+    }
+
+    fn save_trace(&mut self, file: &Path) -> Result<bool, String> {
+        let file = file.to_owned();
+        let saved = self.cluster(self.last).ask(move |session| Console::save_trace(session, &file));
+        saved.unwrap_or_else(|_| Err("the cluster has ended".to_owned()))
+    }
+}

@@ -1,0 +1,200 @@
+//! An application between two clusters. Each is judged as one alone is, with the options that name it.
+
+use std::sync::Arc;
+
+use serde_json::{Map, Value, json};
+use tribunal::live::Live;
+use tribunal::scenario::Scenario;
+use tribunal_serve::Caller;
+
+use super::expected::{Each, Judged, LastValues, Wanted};
+use super::process::{End, Interrupt};
+use super::{Allowed, Round, Test, Told, UnderTest};
+use crate::commands::output;
+use crate::commands::pair::thread::{ClusterThread, Hosted, LineEnd, rest, start_both};
+use crate::commands::pair::{self, ClusterAddress, file_of};
+use crate::commands::problem::Problem;
+use crate::commands::serve::print_refusals;
+
+impl Hosted for UnderTest {
+    fn live(&mut self) -> &mut Live {
+        &mut self.live
+    }
+}
+
+/// The test of two clusters.
+pub(super) struct TwoTests {
+    whole: Test,
+    pair: [Scenario; 2],
+    parts: [Arc<Part>; 2],
+    /// `--each` from a topic of one cluster to one of the other, with the index of the first.
+    across: Vec<(usize, Each)>,
+}
+
+/// What is about one cluster.
+struct Part {
+    test: Test,
+    scenario: Scenario,
+    address: ClusterAddress,
+    wanted: Vec<Wanted>,
+}
+
+impl TwoTests {
+    /// Errors: a mistake in a scenario; an option does not say which cluster it is for.
+    pub(super) fn of(whole: &Test, first: &str, second: &str) -> Result<Self, Problem> {
+        let pair = pair::read(first, second)?;
+        let [west, east] = pair::addresses(&pair, &whole.port, &whole.advertise)?;
+        let nothing = Test { count: Vec::new(), each: Vec::new(), expect: Vec::new(), answer: Vec::new(), ..whole.clone() };
+        let mut tests = pair.each_ref().map(|scenario| {
+            let own = |file: &Option<std::path::PathBuf>| file.as_deref().map(|file| file_of(file, &scenario.name));
+            Test { record: own(&whole.record), session: own(&whole.session), ..nothing.clone() }
+        });
+        let across = share_options(whole, &pair, &mut tests)?;
+        let part = |test: Test, scenario: &Scenario, address| -> Result<Arc<Part>, Problem> {
+            test.keep_files()?;
+            let wanted = test.expect.iter().map(LastValues::open).collect::<Result<_, _>>()?;
+            Ok(Arc::new(Part { test, scenario: scenario.clone(), address, wanted }))
+        };
+        let ([west_test, east_test], [west_scenario, east_scenario]) = (tests, &pair);
+        let parts = [part(west_test, west_scenario, west)?, part(east_test, east_scenario, east)?];
+        Ok(Self { whole: whole.clone(), pair, parts, across })
+    }
+
+    /// Runs the command once. Returns whether the verdict is met.
+    pub(super) fn run(&self, round: Round, interrupt: &Interrupt) -> Result<bool, Problem> {
+        // The same for both, so that a fault at 2s strikes at one moment in both.
+        let (now, head_start) = (tribunal_serve::now(), super::head_start(self.pair.iter(), round.seed));
+        let starts = self.parts.clone().map(|part| {
+            move |end: LineEnd| part.test.begin(Some(&part.scenario), &part.address, (round, now, head_start), Some(end))
+        });
+        let clusters = start_both(&self.pair, starts)?;
+        let (end, took) = self.run_command(&clusters, interrupt)?;
+        for cluster in &clusters {
+            cluster.ask(|under| under.seen.borrow_mut().end_of_command())?;
+        }
+        for cluster in &clusters {
+            let end = end.clone();
+            cluster.ask(move |under| under.settle(&end))?;
+        }
+        let mut told = Vec::new();
+        for (index, (cluster, part)) in clusters.iter().zip(self.parts.clone()).enumerate() {
+            let (copies, end) = (self.judge_copies(&clusters, index)?, end.clone());
+            told.push(
+                cluster.ask(move |under| {
+                    part.test.judge(under, (Some(&part.scenario), &part.wanted), copies, (round.seed, end, took))
+                })?,
+            );
+        }
+        let is_met = self.print(&clusters, &told, round.seed)?;
+        for (cluster, part) in clusters.iter().zip(self.parts.clone()) {
+            cluster.ask(move |under| part.test.keep(&mut under.live, round, is_met))??;
+        }
+        Ok(is_met)
+    }
+
+    fn run_command(
+        &self,
+        clusters: &[ClusterThread<UnderTest>; 2],
+        interrupt: &Interrupt,
+    ) -> Result<(End, std::time::Duration), Problem> {
+        let [first, _] = clusters;
+        let mut own = first.ask(|under| under.variables_as("kafka"))?;
+        for cluster in clusters {
+            let name = cluster.name.clone();
+            own.extend(cluster.ask(move |under| under.variables_as(&name))?);
+        }
+        let mut application = self.whole.start_command(&first.opened.bootstrap, own, Caller::of_this_thread(), interrupt)?;
+        loop {
+            rest();
+            clusters.iter().for_each(|cluster| print_refusals(&cluster.opened.caller));
+            if let Some(end) = application.end() {
+                return Ok(end);
+            }
+            if let Some(cluster) = clusters.iter().find(|cluster| cluster.is_over()) {
+                return Err(Problem::new(format!("the simulated cluster {} cannot run on", cluster.name)));
+            }
+        }
+    }
+
+    /// Judges `--each` for the topics of one cluster that are made from those of the other.
+    fn judge_copies(&self, [west, east]: &[ClusterThread<UnderTest>; 2], index: usize) -> Result<Vec<Judged>, Problem> {
+        let (from, to) = if index == 0 { (east, west) } else { (west, east) };
+        let records = |cluster: &ClusterThread<UnderTest>, named: &str| {
+            let topic = named.split_once('/').map_or(named, |(_, topic)| topic).to_owned();
+            cluster.ask(move |under| under.seen.borrow().applications.records(under.live.names(), &topic))
+        };
+        let may_repeat = self.whole.allow.contains(&Allowed::Again);
+        let copies = self.across.iter().filter(|(source, _)| *source != index);
+        copies
+            .map(|(_, each)| Ok(each.judge_compared(&records(from, &each.from)?.compare(&records(to, &each.to)?), may_repeat)))
+            .collect()
+    }
+
+    /// Returns whether the verdict is met.
+    fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[Told], seed: u64) -> Result<bool, Problem> {
+        let named = || clusters.iter().map(|cluster| &cluster.name).zip(told);
+        let mut reasons: Vec<String> = named().filter(|(_, told)| !told.is_met).map(|(name, _)| format!("see {name}")).collect();
+        let has_line_fault = self.pair.iter().any(|scenario| !scenario.line_faults().is_empty());
+        if has_line_fault && !clusters.iter().any(ClusterThread::is_line_crossed) && !self.whole.allow.contains(&Allowed::Unused) {
+            let [west, east] = clusters.each_ref().map(|cluster| &cluster.name);
+            reasons.push(format!(
+                "no application crossed the line, so its fault tested nothing (a client of {west} does if its client.id begins with `{east}-`)"
+            ));
+        }
+        if self.whole.json {
+            let each: Map<String, Value> = named().map(|(name, told)| (name.clone(), told.json.clone())).collect();
+            output::line(&json!({ "met": reasons.is_empty(), "seed": seed, "reasons": reasons, "clusters": each }).to_string())?;
+            return Ok(reasons.is_empty());
+        }
+        for (name, told) in named() {
+            // Only the last line begins with the verdict, which is that of both.
+            let (rows, verdict) = told.text.rsplit_once("\n\n").unwrap_or(("", &told.text));
+            output::line(&format!("\n{name}\n{}\n  {:<9} {verdict}", rows.trim_start_matches('\n'), "verdict"))?;
+        }
+        output::line(&if reasons.is_empty() {
+            "\nmet: in both clusters".to_owned()
+        } else {
+            format!("\nNOT MET: {}", reasons.join("; "))
+        })?;
+        Ok(reasons.is_empty())
+    }
+}
+
+/// Gives each cluster the options that name it. Returns those that are about both.
+fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> Result<Vec<(usize, Each)>, Problem> {
+    let split = |option: &str, text: &str| -> Result<(usize, String), Problem> {
+        let found =
+            text.split_once('/').and_then(|(name, rest)| Some((pair.iter().position(|one| one.name == name)?, rest.to_owned())));
+        found.ok_or_else(|| {
+            let ([west, east], bare) = (pair, text.split_once('/').map_or(text, |(_, bare)| bare));
+            let help = format!("write {}/{bare} or {}/{bare}", west.name, east.name);
+            Problem::with_help(format!("{option}: `{text}` names neither of the two clusters"), help)
+        })
+    };
+    let [west, east] = tests;
+    let mut give = |index: usize, option: &mut dyn FnMut(&mut Test)| option(if index == 0 { &mut *west } else { &mut *east });
+    for mut count in whole.count.clone() {
+        let index;
+        (index, count.topic) = split("--count", &count.topic)?;
+        give(index, &mut |test| test.count.push(count.clone()));
+    }
+    for mut values in whole.expect.clone() {
+        let index;
+        (index, values.topic) = split("--expect", &values.topic)?;
+        give(index, &mut |test| test.expect.push(values.clone()));
+    }
+    for answer in &whole.answer {
+        let (index, answer) = split("--answer", answer)?;
+        give(index, &mut |test| test.answer.push(answer.clone()));
+    }
+    let mut across = Vec::new();
+    for each in &whole.each {
+        let ((source, from), (target, to)) = (split("--each", &each.from)?, split("--each", &each.to)?);
+        if source == target {
+            give(source, &mut |test| test.each.push(Each { from: from.clone(), to: to.clone() }));
+        } else {
+            across.push((source, each.clone()));
+        }
+    }
+    Ok(across)
+}

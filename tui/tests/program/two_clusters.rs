@@ -1,0 +1,189 @@
+//! Two clusters under one `tribunal serve` or `tribunal test`. `.ci/clients` runs MirrorMaker 2 between them.
+
+#![allow(clippy::indexing_slicing, clippy::disallowed_methods, reason = "a test may panic, and waits for a program")]
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::PathBuf;
+use std::process::{Child, ChildStdout, Command, Stdio};
+
+use serde_json::{Value, json};
+use tribunal::Trace;
+use tribunal::event::{ClientFact, Fact, FaultFact};
+use tribunal::time::Instant;
+
+use super::serve::Client;
+
+/// The program in a folder with `west.toml` and `east.toml`. Both end with the test.
+struct Two {
+    folder: PathBuf,
+    child: Child,
+    output: BufReader<ChildStdout>,
+}
+
+impl Two {
+    /// `west`: more lines of its file.
+    fn start(west: &str, arguments: &[&str]) -> Self {
+        let folder = std::env::temp_dir().join(format!("tribunal-two-{}-{:?}", std::process::id(), std::thread::current().id()));
+        std::fs::create_dir_all(&folder).expect("a folder for this test");
+        for (name, more) in [("west", west), ("east", "")] {
+            let head = "duration = \"1h\"\nprofile = \"kafka\"\ncluster = { brokers = 2 }\ntopics = [{ name = \"orders\" }]";
+            std::fs::write(folder.join(format!("{name}.toml")), format!("name = \"{name}\"\n{head}\n{more}")).expect("it is ours");
+        }
+        let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
+        program.args(arguments).current_dir(&folder).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let mut child = program.spawn().expect("the binary was built");
+        Self { output: BufReader::new(child.stdout.take().expect("its output is a pipe")), folder, child }
+    }
+
+    /// The rest of the next line.
+    fn line(&mut self, beginning: &str) -> String {
+        let mut line = String::new();
+        self.output.read_line(&mut line).expect("it prints UTF-8");
+        line.trim_end().strip_prefix(beginning).unwrap_or_else(|| panic!("`{line}` is no `{beginning}`")).to_owned()
+    }
+
+    /// Closes its input, and returns its exit status and all that it has still to say.
+    fn end(&mut self) -> (Option<i32>, String) {
+        drop(self.child.stdin.take());
+        let mut said = String::new();
+        self.output.read_to_string(&mut said).expect("it prints UTF-8");
+        self.child.stderr.as_mut().expect("its errors are a pipe").read_to_string(&mut said).expect("it prints UTF-8");
+        (self.child.wait().expect("it ends").code(), said)
+    }
+
+    /// The times of the events of one kind in a saved trace.
+    fn times(&self, file: &str, is_meant: fn(&Fact) -> bool) -> Vec<Instant> {
+        let trace = Trace::read(&self.folder.join(file)).expect("it is a trace");
+        trace.events.iter().filter(|event| is_meant(&event.fact)).map(|event| event.at).collect()
+    }
+}
+
+impl Drop for Two {
+    fn drop(&mut self) {
+        // It has ended already, or the test has failed.
+        drop(self.child.kill());
+        drop(self.child.wait());
+        drop(std::fs::remove_dir_all(&self.folder));
+    }
+}
+
+/// Whether the order was carried out, and the reply.
+fn order(control: &str, order: &Value) -> (bool, String) {
+    let mut socket = TcpStream::connect(control).expect("it listens");
+    writeln!(socket, "{order}").expect("it reads");
+    let mut line = String::new();
+    BufReader::new(socket).read_line(&mut line).expect("it answers");
+    let answer: Value = serde_json::from_str(&line).expect("it is JSON");
+    (answer["ok"] == true, answer["text"].as_str().expect("it has a text").to_owned())
+}
+
+/// Connects to the leader of `orders`. Returns what writes a record there, and waits for its acknowledgement.
+fn writer(brokers: &str, id: &'static str) -> impl FnMut(&str) + use<> {
+    let brokers: Vec<&str> = brokers.split(',').collect();
+    let (topic, leader) = Client::connect(brokers[0]).leader("orders");
+    let mut client = Client::connect(brokers[leader]).named(id);
+    move |value| {
+        // The broker may learn a moment later than its neighbour that it leads.
+        let is_stored = |_: &u32| {
+            client.produce(topic, value.as_bytes()).expect("it answers").responses[0].partition_responses[0].error_code == 0
+        };
+        (0..10_000).find(is_stored).expect("it is stored");
+    }
+}
+
+fn is_acknowledgement(fact: &Fact) -> bool {
+    matches!(fact, Fact::Client(ClientFact::SendAcknowledged { .. }))
+}
+
+#[test]
+fn two_clusters_have_one_prompt_and_a_line_that_can_be_cut() {
+    let arguments = ["serve", "west.toml", "east.toml", "--port", "0", "--control", "0", "--session", "run.session"];
+    let mut two = Two::start("line = { to = \"east\", distance = \"100ms\" }", &arguments);
+    let (control, west, east) =
+        (two.line("control: "), two.line("ready: west.bootstrap.servers="), two.line("ready: east.bootstrap.servers="));
+    let command = |line: &str| order(&control, &json!({ "command": line }));
+    let id = |brokers: &str| Client::connect(brokers.split(',').next().expect("it has brokers")).cluster_id();
+    assert_ne!(id(&west), id(&east));
+
+    let (is_ok, text) = command("cut west east");
+    assert!(is_ok && text.contains("east: ") && text.contains("no application has crossed the line yet"), "{text}");
+    // The cut holds an application that comes after it, and none that is at home.
+    let mut far = writer(&west, "east-shop");
+    let waiting = std::thread::spawn(move || far("far"));
+    writer(&west, "shop")("near");
+    assert!(command("wait 300ms").0 && !waiting.is_finished());
+    assert!(command("heal").0);
+    waiting.join().expect("it is acknowledged");
+    writer(&east, "west-shop")("back");
+
+    assert!(command("crash east/b2").1.starts_with("east: "));
+    assert!(order(&control, &json!({ "fault": "crash = \"west/b1\"" })).0);
+    let status = command("status").1;
+    assert!(
+        ["west: b1  down", "west: b2  in", "east: b1  in", "east: b2  down"].iter().all(|row| status.contains(row)),
+        "{status}"
+    );
+    let (is_ok, text) = command("crash b1");
+    assert!(!is_ok && text.contains("`crash west/b1` or `crash east/b1`"), "{text}");
+    assert!(command("power-off west").0 && command("east wait 1s").0 && command("restart west").1.contains("in service"));
+    assert!(command("save run.trace").0 && command("quit").0);
+    assert_eq!(two.end().0, Some(0));
+
+    let healed = two.times("run-west.trace", |fact| matches!(fact, Fact::Fault(FaultFact::FaultHealed { .. })));
+    let acknowledged = two.times("run-west.trace", is_acknowledgement);
+    assert!(acknowledged[0] < healed[0] && healed[0] < acknowledged[1], "{acknowledged:?} {healed:?}");
+    // One clock: the second that the east has waited has passed in the west, where nothing ran.
+    let struck = two.times("run-west.trace", |fact| matches!(fact, Fact::Fault(FaultFact::FaultStruck { .. })));
+    assert!(matches!(struck[..], [.., off, on] if on.since(off).as_millis() >= 500), "{struck:?}");
+    // The distance of one file holds for both.
+    let sent = two.times("run-east.trace", |fact| matches!(fact, Fact::Client(ClientFact::SendInvoked { .. })));
+    assert!(two.times("run-east.trace", is_acknowledgement)[0].since(sent[0]).as_millis() >= 100);
+    for session in ["run-west.session", "run-east.session"] {
+        let replayed =
+            Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("replay").arg(two.folder.join(session)).output().expect("it runs");
+        assert!(replayed.status.success(), "{replayed:?}");
+    }
+}
+
+#[test]
+fn two_clusters_with_one_port_or_one_name_are_told_what_to_write() {
+    let cases: [(&[&str], &[&str]); 5] = [
+        (&["serve", "west.toml", "east.toml", "--port", "9092,9093"], &["both have the port 9093", "write --port 9092,9192"]),
+        (&["test", "west.toml", "east.toml", "--port", "9092,9092", "--", "true"], &["both have the port 9092"]),
+        (&["serve", "west.toml", "west.toml"], &["west.toml:1:8", "named `west` as well"]),
+        (&["serve", "west.toml", "--port", "9092,9192"], &["there is one cluster"]),
+        (&["test", "west.toml", "east.toml", "--count", "orders=1", "--", "true"], &["write west/orders or east/orders"]),
+    ];
+    for (arguments, words) in cases {
+        let (status, said) = Two::start("", arguments).end();
+        assert!(status == Some(2) && words.iter().all(|words| said.contains(words)), "{arguments:?}: {said}");
+    }
+}
+
+/// Writes two records to the west, and copies some of them to the east under this `client.id`. The first record cuts the line for a moment.
+fn copy(id: &'static str, copied: &[&str]) -> (Option<i32>, String, Two) {
+    let cut = "faults = [{ after = \"1 records in orders\", cut = [\"west\", \"east\"], heal-after = \"100ms\" }]";
+    let script = "echo $WEST_BOOTSTRAP_SERVERS; echo $EAST_BOOTSTRAP_SERVERS; cat";
+    let each = "west/orders=east/orders";
+    let mut two =
+        Two::start(cut, &["test", "west.toml", "east.toml", "--each", each, "--record", "run.trace", "--", "sh", "-c", script]);
+    let (west, east) = (two.line(""), two.line(""));
+    ["one", "two"].into_iter().for_each(writer(&west, "shop"));
+    copied.iter().copied().for_each(writer(&east, id));
+    let (status, said) = two.end();
+    (status, said, two)
+}
+
+#[test]
+fn a_test_judges_both_clusters_and_what_is_copied_between_them() {
+    let (status, said, two) = copy("west-copier", &["one", "two"]);
+    assert!(status == Some(0) && said.contains("met: in both clusters"), "{said}");
+    let cuts = two.times("run-east.trace", |fact| matches!(fact, Fact::Fault(FaultFact::LinkCut { .. })));
+    assert!(!cuts.is_empty(), "a fault of the line in one file strikes both clusters");
+    drop(two);
+    let (status, said, _) = copy("west-copier", &["one"]);
+    assert!(status == Some(1) && said.contains("1 missing (two)") && said.contains("NOT MET: see east"), "{said}");
+    let (status, said, _) = copy("copier", &["one", "two"]);
+    assert!(status == Some(1) && said.contains("NOT MET: no application crossed the line"), "{said}");
+}
