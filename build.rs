@@ -16,6 +16,8 @@ const FIRST: &[&str] = &[
     // The first one with a number is meant by the number alone.
     "08-three-controllers",
     "13-transfers",
+    "21-three-regions",
+    "21-two-regions",
     "messaging",
     "website-activity",
     "metrics",

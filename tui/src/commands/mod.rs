@@ -3,6 +3,7 @@
 mod book;
 mod check;
 mod diff;
+mod distances;
 mod doom;
 mod dump;
 mod explain;

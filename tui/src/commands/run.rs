@@ -17,6 +17,7 @@ use tribunal::trial::{Outcome, Trial};
 
 use tribunal_tui::files;
 
+use super::distances::DistanceCosts;
 use super::problem::Problem;
 use super::screenful::{Colour, Need, Screenful};
 use super::source::ScenarioOptions;
@@ -104,6 +105,8 @@ impl Run {
     fn one(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
         let seed = self.options.seed.unwrap_or(scenario.seed);
         let keep_trace = self.trace.is_some() || self.metrics.is_some() || self.history.is_some() || !(self.quiet || self.json);
+        // What distances cost is measured in the events.
+        let keep_trace = keep_trace || (self.json && !scenario.geography.regions.is_empty());
         let host = available(self.host);
         let started = Stopwatch::start();
         let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_account().run(seed);
@@ -121,7 +124,13 @@ impl Run {
             written.map_err(|error| Problem::new(format!("{}: cannot be written: {error}", path.display())))?;
         }
         if self.json {
-            output::line(&json::of_run(scenario, &outcome, wall_us).to_string())?;
+            let mut told = json::of_run(scenario, &outcome, wall_us);
+            if let (Some(keys), Some(costs)) =
+                (told.as_object_mut(), DistanceCosts::of(&scenario.geography, outcome.trace.as_ref()))
+            {
+                keys.insert("distances".to_owned(), costs.json());
+            }
+            output::line(&told.to_string())?;
         } else {
             self.print(scenario, &outcome)?;
         }
@@ -153,6 +162,9 @@ impl Run {
             self.print_violations(scenario, outcome)?;
             if let Some(account) = &outcome.account {
                 output::line(&format!("\n{account}"))?;
+            }
+            if let Some(costs) = DistanceCosts::of(&scenario.geography, Some(trace)) {
+                output::line(&format!("\n{}\n{}", costs.regions_text(), costs.costs_text()))?;
             }
             output::line("")?;
         }
@@ -195,6 +207,10 @@ impl Run {
         }
         if let Some(account) = &outcome.account {
             screen.add_account(account, first.is_some_and(|first| first.place.is_some()));
+        }
+        if let Some(costs) = DistanceCosts::of(&scenario.geography, Some(trace)) {
+            screen.add(Need::Detail, Colour::Faint, &costs.regions_text());
+            screen.add(Need::Always, Colour::Plain, &costs.costs_text());
         }
         screen.add_checks(&outcome.checks);
         for warning in outcome.warnings.iter().take(3) {

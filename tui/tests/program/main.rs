@@ -9,6 +9,7 @@ mod command_line;
 mod histories;
 mod learn;
 mod open;
+mod regions;
 mod serve;
 mod shell;
 mod shell_answers;

@@ -18,6 +18,7 @@ mod detail;
 mod network;
 mod overview;
 mod partitions;
+mod regions;
 mod servers;
 mod words;
 

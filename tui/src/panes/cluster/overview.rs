@@ -18,7 +18,7 @@ use super::super::put::{Pane, distinct, width, wrapped};
 use super::super::targets::ClickTarget;
 use super::servers::{ListedServer, Section};
 use super::words::sentences;
-use super::{has_focus, selected};
+use super::{has_focus, regions, selected};
 use crate::screen::model::Focus;
 use crate::screen::recording::RecordedPartition;
 use crate::screen::{Model, theme};
@@ -39,21 +39,40 @@ pub(super) fn preferred_rows(model: &Model) -> usize {
     let most = brokers.iter().map(|broker| held(model, *broker).len()).max().unwrap_or(0);
     // For 80 columns, which a wider screen does not fill.
     let words: usize = sentences(model).iter().map(|words| wrapped(words, 76).len()).sum();
+    if let regions @ [_, ..] = regions::of(model) {
+        return 1 + regions::preferred_rows(regions) + words;
+    }
     4 + most.clamp(1, 8) + cuts(&model.view, &brokers).len() + 1 + words
 }
 
 pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
     pane.heading(0, "Cluster", "Tab ↑↓ select · z epochs, images, latencies");
     let height = pane.height();
-    chips(model, all, Section::Quorum, pane, 1);
     let words = sentences(model);
     let columns = pane.width() - 4;
     let needed: i32 = words.iter().map(|words| i32::try_from(wrapped(words, columns).len()).unwrap_or(1)).sum();
     let below = needed.min(WORDS).min((height / 3).max(1));
+    let mut y = if regions::of(model).is_empty() {
+        machines(model, all, below, pane)
+    } else {
+        1 + regions::draw(model, all, &mut pane.part(0, 1, pane.width(), height - 1 - below))
+    };
+    for words in &words {
+        if y >= height {
+            break;
+        }
+        let style = if words.ends_with('!') { theme::fault() } else { theme::text() };
+        y += pane.prose(2, y, height - y, words.trim_end_matches('!'), style);
+    }
+}
+
+/// The controllers, the brokers and the clients. `below`: the rows that are left for sentences. Returns the first of them.
+fn machines(model: &Model, all: &[ListedServer], below: i32, pane: &mut Pane<'_>) -> i32 {
+    chips(model, all, Section::Quorum, pane, 1);
     let brokers: Vec<BrokerId> = brokers(&model.view).collect();
     let count = i32::try_from(brokers.len()).unwrap_or(i32::MAX).max(1);
     let most = ((pane.width() - 2) / count - 1).min(BOX_MAX);
-    let room = height - 3 - below;
+    let room = pane.height() - 3 - below;
     let y = 2 + if most >= BOX_MIN && room >= 3 {
         let cuts = cuts(&model.view, &brokers);
         let lines = i32::try_from(cuts.len()).unwrap_or(0).min((room - 4).max(0));
@@ -73,14 +92,7 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
         list(model, all, &brokers, &mut pane.part(0, 2, pane.width(), room.max(1)))
     };
     chips(model, all, Section::Clients, pane, y);
-    let mut y = y + 1;
-    for words in &words {
-        if y >= height {
-            break;
-        }
-        let style = if words.ends_with('!') { theme::fault() } else { theme::text() };
-        y += pane.prose(2, y, height - y, words.trim_end_matches('!'), style);
-    }
+    y + 1
 }
 
 fn brokers(view: &View) -> impl Iterator<Item = BrokerId> {
@@ -89,7 +101,7 @@ fn brokers(view: &View) -> impl Iterator<Item = BrokerId> {
 }
 
 /// `✖`, `‖` or nothing, and the state in a word.
-fn state(known: &ProcessView) -> Option<(char, &'static str)> {
+pub(super) fn state(known: &ProcessView) -> Option<(char, &'static str)> {
     match known.state {
         ProcessState::Up => None,
         ProcessState::NotStarted => Some(('·', "not started")),
@@ -136,7 +148,7 @@ fn chips(model: &Model, all: &[ListedServer], section: Section, pane: &mut Pane<
 }
 
 /// What a broker does for a partition: the order for a reader, a sign, a word, and the style.
-fn role(partition: &PartitionView, broker: BrokerId) -> Option<(u8, char, &'static str, Style)> {
+pub(super) fn role(partition: &PartitionView, broker: BrokerId) -> Option<(u8, char, &'static str, Style)> {
     let replica = partition.replica(broker).filter(|replica| !replica.is_deleted)?;
     if partition.is_deleted {
         return None;
@@ -179,17 +191,7 @@ fn broker_box(model: &Model, all: &[ListedServer], broker: BrokerId, pane: &mut 
         ProcessState::NotStarted => theme::faint(),
         _ => theme::fault(),
     };
-    for x in 1..columns - 1 {
-        pane.glyph(x, 0, '─', style);
-        pane.glyph(x, rows - 1, '─', style);
-    }
-    for y in 1..rows - 1 {
-        pane.glyph(0, y, '│', style);
-        pane.glyph(columns - 1, y, '│', style);
-    }
-    for (x, y, corner) in [(0, 0, '┌'), (columns - 1, 0, '┐'), (0, rows - 1, '└'), (columns - 1, rows - 1, '┘')] {
-        pane.glyph(x, y, corner, style);
-    }
+    frame(pane, style);
     let state = state(known).map_or_else(String::new, |(sign, word)| format!("{sign} {word} "));
     if let Some(index) = all.iter().position(|server| server.section == Section::Brokers && server.process == process) {
         pane.target(0, 0, columns, rows, ClickTarget::Server(index));
@@ -202,6 +204,22 @@ fn broker_box(model: &Model, all: &[ListedServer], broker: BrokerId, pane: &mut 
     let x = pane.put(x, 0, if controls { " ★ " } else { " " }, theme::leader());
     pane.put_within(x, 0, columns - x - 1, &state, theme::fault());
     partitions(model, broker, &mut pane.part(1, 1, columns - 2, rows - 2));
+}
+
+/// A line around a pane.
+pub(super) fn frame(pane: &mut Pane<'_>, style: Style) {
+    let (columns, rows) = (pane.width(), pane.height());
+    for x in 1..columns - 1 {
+        pane.glyph(x, 0, '─', style);
+        pane.glyph(x, rows - 1, '─', style);
+    }
+    for y in 1..rows - 1 {
+        pane.glyph(0, y, '│', style);
+        pane.glyph(columns - 1, y, '│', style);
+    }
+    for (x, y, corner) in [(0, 0, '┌'), (columns - 1, 0, '┐'), (0, rows - 1, '└'), (columns - 1, rows - 1, '┘')] {
+        pane.glyph(x, y, corner, style);
+    }
 }
 
 /// The partitions of a broker with their roles, one in each row.

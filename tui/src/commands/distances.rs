@@ -1,0 +1,153 @@
+//! What the distances between regions cost in a run: how long writes take, and where readers get their records.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use tribunal::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
+use tribunal::ids::{Digest, ProcessId, SendId};
+use tribunal::scenario::{Geography, Region};
+use tribunal::time::{Duration, Instant};
+use tribunal::trace::{Names, Trace};
+
+use super::output::count;
+
+pub(crate) struct DistanceCosts<'s> {
+    geography: &'s Geography,
+    names: Names,
+    /// By producer and the region of the leader.
+    writes: BTreeMap<(ProcessId, &'s str), Writes>,
+    reads: BTreeMap<ProcessId, Reads<'s>>,
+}
+
+struct Writes {
+    acks: Acks,
+    /// From `send` to its acknowledgement.
+    times: Vec<Duration>,
+}
+
+#[derive(Default)]
+struct Reads<'s> {
+    /// The batches that it was sent, by the region of the broker.
+    batches: BTreeMap<&'s str, u64>,
+    /// From `send` to the poll that returned the record.
+    ages: Vec<Duration>,
+}
+
+impl<'s> DistanceCosts<'s> {
+    /// `None` without regions.
+    pub(crate) fn of(geography: &'s Geography, trace: Option<&Trace>) -> Option<Self> {
+        let trace = trace.filter(|_| !geography.regions.is_empty())?;
+        let mut costs = Self { geography, names: trace.names(), writes: BTreeMap::new(), reads: BTreeMap::new() };
+        costs.measure(&trace.events);
+        Some(costs)
+    }
+
+    fn measure(&mut self, events: &[Event]) {
+        let mut open: BTreeMap<(ProcessId, SendId), Instant> = BTreeMap::new();
+        let mut sent: BTreeMap<Digest, Instant> = BTreeMap::new();
+        for event in events {
+            match &event.fact {
+                Fact::Client(ClientFact::SendInvoked { send, record, .. }) => {
+                    open.insert((event.process, *send), event.at);
+                    sent.insert(record.digest, event.at);
+                }
+                // With acks=0 no broker answers, and the distance costs the producer nothing.
+                Fact::Client(ClientFact::SendAcknowledged { send, acks, by: Some(leader), .. }) => {
+                    let Some(began) = open.remove(&(event.process, *send)) else { continue };
+                    let key = (event.process, self.place(ProcessId::Broker(*leader)));
+                    self.writes.entry(key).or_insert(Writes { acks: *acks, times: Vec::new() }).times.push(event.at.since(began));
+                }
+                Fact::Network(NetworkFact::MessageSent { to: to @ ProcessId::Client(_), message })
+                    if message.api == ApiKey::Fetch && message.batches > 0 =>
+                {
+                    let region = self.place(event.process);
+                    *self.reads.entry(*to).or_default().batches.entry(region).or_default() += u64::from(message.batches);
+                }
+                Fact::Client(ClientFact::PollReturned { poll }) => {
+                    let ages = poll.records.iter().filter_map(|record| Some(event.at.since(*sent.get(&record.digest)?)));
+                    self.reads.entry(event.process).or_default().ages.extend(ages);
+                }
+                _ => {}
+            }
+        }
+        self.reads.retain(|_, reads| !reads.ages.is_empty());
+        let all =
+            self.writes.values_mut().map(|writes| &mut writes.times).chain(self.reads.values_mut().map(|reads| &mut reads.ages));
+        all.for_each(|times| times.sort());
+    }
+
+    fn place(&self, process: ProcessId) -> &'s str {
+        self.geography.place_of(process).unwrap_or("no region")
+    }
+
+    fn machines(&self, region: &Region) -> Vec<String> {
+        region.machines.iter().map(|machine| self.names.process(*machine).into_owned()).collect()
+    }
+
+    /// A line for each region.
+    pub(crate) fn regions_text(&self) -> String {
+        let width = self.geography.regions.iter().map(|region| region.name.len()).max().unwrap_or(0);
+        let rows = self.geography.regions.iter().map(|region| {
+            let distances = region.distances.iter().map(|(other, distance)| format!(" · {} to {other}", millis(*distance)));
+            format!("\n  {:<width$}  {}{}", region.name, self.machines(region).join(" "), distances.collect::<String>())
+        });
+        format!("regions, with their round trips{}", rows.collect::<String>())
+    }
+
+    /// A line for each producer and region of its leaders, and for each consumer. Empty without any.
+    pub(crate) fn costs_text(&self) -> String {
+        let client = |process: &ProcessId| format!("{} in {}", self.names.process(*process), self.place(*process));
+        let writes = self.writes.iter().map(|((producer, leader), Writes { acks, times })| {
+            let (time, acks, number) = (millis(median(times)), acks.text(), count(times.len() as u64, "record"));
+            format!("\n  {} writes in {time} with {acks} to a leader in {leader} ({number})", client(producer))
+        });
+        let reads = self.reads.iter().map(|(consumer, Reads { batches, ages })| {
+            let all: u64 = batches.values().sum();
+            let share = |(region, part): (&&str, &u64)| match batches.len() {
+                1 => (*region).to_owned(),
+                _ => format!("{region} ({} %)", (part * 100 + all / 2) / all),
+            };
+            let from = batches.iter().map(share).collect::<Vec<_>>().join(" and ");
+            format!("\n  {} reads from {from}, {} after the send", client(consumer), millis(median(ages)))
+        });
+        let rows: String = writes.chain(reads).collect();
+        if rows.is_empty() { rows } else { format!("what the distance costs (medians){rows}") }
+    }
+
+    /// The same for programs, which depend on its keys.
+    pub(crate) fn json(&self) -> Value {
+        let regions = self.geography.regions.iter().map(|region| {
+            let distances: BTreeMap<&String, u64> = region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();
+            json!({ "name": region.name, "machines": self.machines(region), "distances_us": distances })
+        });
+        let writes = self.writes.iter().map(|((producer, leader), Writes { times, .. })| {
+            json!({
+                "client": self.names.process(*producer),
+                "region": self.place(*producer),
+                "leader_region": leader,
+                "records": times.len(),
+                "median_us": median(times).0,
+                "longest_us": times.last().map(|longest| longest.0),
+            })
+        });
+        let reads = self.reads.iter().map(|(consumer, Reads { batches, ages })| {
+            json!({
+                "client": self.names.process(*consumer),
+                "region": self.place(*consumer),
+                "batches_from": batches,
+                "records": ages.len(),
+                "median_age_us": median(ages).0,
+            })
+        });
+        json!({ "regions": regions.collect::<Value>(), "writes": writes.collect::<Value>(), "reads": reads.collect::<Value>() })
+    }
+}
+
+fn median(sorted: &[Duration]) -> Duration {
+    sorted.get(sorted.len() / 2).copied().unwrap_or_default()
+}
+
+/// `71 ms`, `0.4 ms`.
+fn millis(Duration(us): Duration) -> String {
+    if us < 9_950 { format!("{}.{} ms", (us + 50) / 1_000, (us + 50) / 100 % 10) } else { format!("{} ms", (us + 500) / 1_000) }
+}

@@ -1,0 +1,155 @@
+//! The overview of a cluster with regions: its machines where they are, and the lines between the regions.
+//!
+//! ```text
+//!  ┌─ west ✖ down ─────┐ ┌─ east ────────────┐ ┌─ north ───────────┐
+//!  │ b1 ✖ down         │ │ b3 ★ leads        │ │ k3 ★ controls     │
+//!  │ k1 ✖ down         │ │ b4 ○ in sync      │ │                   │
+//!  └───────────────────┘ └───────────────────┘ └───────────────────┘
+//!   west ─70ms─ east   west ─20ms─ north   east ╌╳╌ north
+//! ```
+
+use ratatui_core::style::Style;
+use tribunal::ids::ProcessId;
+use tribunal::scenario::Region;
+use tribunal::trace::view::ProcessView;
+
+use super::super::put::{Pane, short_time, width};
+use super::super::targets::ClickTarget;
+use super::overview::{frame, role, state};
+use super::servers::ListedServer;
+use super::{has_focus, selected};
+use crate::screen::model::Focus;
+use crate::screen::{Model, theme};
+
+/// A narrower box has no room for a name and a role.
+const BOX_MIN: i32 = 18;
+const BOX_MAX: i32 = 34;
+/// The most rows of a box that the view asks for.
+const MACHINES: usize = 8;
+
+/// Empty for a run without regions, and for one whose scenario is not known.
+pub(super) fn of(model: &Model) -> &[Region] {
+    model.recording.scenario.as_deref().map_or(&[], |scenario| &scenario.geography.regions)
+}
+
+/// The rows of the boxes and of the lines below them.
+pub(super) fn preferred_rows(regions: &[Region]) -> usize {
+    3 + regions.iter().map(|region| region.machines.len()).max().unwrap_or(0).min(MACHINES)
+}
+
+/// Returns the number of rows.
+pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) -> i32 {
+    let regions = of(model);
+    let count = i32::try_from(regions.len()).unwrap_or(i32::MAX).max(1);
+    let columns = ((pane.width() - 2) / count - 1).min(BOX_MAX);
+    let machines = regions.iter().map(|region| region.machines.len()).max().unwrap_or(0);
+    let machines = i32::try_from(machines).unwrap_or(i32::MAX);
+    // A box with few rows would hide machines that one row for each region has room for.
+    let rows = if columns >= BOX_MIN && pane.height() - 3 >= machines.min(4) {
+        let rows = machines.min(pane.height() - 3) + 2;
+        for (index, region) in (0..).zip(regions) {
+            region_box(model, all, region, &mut pane.part(1 + index * (columns + 1), 0, columns, rows));
+        }
+        rows
+    } else {
+        let rows = count.min(pane.height() - 1).max(1);
+        for (y, region) in (0..rows).zip(regions) {
+            region_row(model, all, region, &mut pane.part(0, y, pane.width(), 1));
+        }
+        rows
+    };
+    lines(model, regions, &mut pane.part(0, rows, pane.width(), 1));
+    rows + 1
+}
+
+fn region_box(model: &Model, all: &[ListedServer], region: &Region, pane: &mut Pane<'_>) {
+    let servers = region.machines.iter().filter(|machine| !matches!(machine, ProcessId::Client(_)));
+    let mut servers = servers.filter_map(|server| model.view.process(*server)).peekable();
+    let is_down = servers.peek().is_some() && servers.all(ProcessView::is_dead);
+    frame(pane, if is_down { theme::fault() } else { theme::dim() });
+    let (columns, rows) = (pane.width(), pane.height() - 2);
+    let x = pane.put_within(1, 0, columns - 2, &format!(" {} ", region.name), theme::strong());
+    if is_down {
+        pane.put_within(x, 0, columns - x - 1, "✖ down ", theme::fault());
+    }
+    let room = usize::try_from(rows).unwrap_or(0);
+    let shown = if region.machines.len() > room { room.saturating_sub(1) } else { room };
+    for (y, process) in (1..).zip(region.machines.iter().take(shown)) {
+        machine(model, all, *process, true, &mut pane.part(1, y, columns - 2, 1));
+    }
+    if region.machines.len() > shown {
+        pane.put_within(2, rows, columns - 3, &format!("and {} more", region.machines.len() - shown), theme::dim());
+    }
+}
+
+fn region_row(model: &Model, all: &[ListedServer], region: &Region, pane: &mut Pane<'_>) {
+    let mut x = pane.put_within(2, 0, 12, &region.name, theme::strong()).max(9) + 1;
+    for (nth, process) in region.machines.iter().enumerate() {
+        let rest = format!(" and {} more", region.machines.len() - nth);
+        if x + width(&model.recording.names.process(*process)) + 4 + width(&rest) > pane.width() {
+            pane.put_within(x, 0, pane.width() - x, &rest, theme::dim());
+            return;
+        }
+        x += machine(model, all, *process, false, &mut pane.part(x, 0, pane.width() - x, 1)) + 1;
+    }
+}
+
+/// A name with the sign of what it does, and with `has_room` its word. Returns the number of columns.
+fn machine(model: &Model, all: &[ListedServer], process: ProcessId, has_room: bool, pane: &mut Pane<'_>) -> i32 {
+    let is_chosen = has_focus(model, Focus::Servers) && selected(model, all).is_some_and(|server| server.process == process);
+    pane.glyph(0, 0, if is_chosen { '▶' } else { ' ' }, theme::leader());
+    let mut end = pane.put_within(1, 0, pane.width() - 4, &model.recording.names.process(process), theme::text());
+    if let Some((sign, word, style)) = doing(model, process) {
+        let text = if has_room { format!(" {sign} {word}") } else { format!(" {sign}") };
+        end = pane.put_within(end, 0, pane.width() - end, &text, style);
+    }
+    if let Some(index) = all.iter().rposition(|server| server.process == process) {
+        pane.target(0, 0, end, 1, ClickTarget::Server(index));
+    }
+    end
+}
+
+/// That it does not run, else its role for the selected partition, else that it leads the quorum.
+fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style)> {
+    if let Some((sign, word)) = state(model.view.process(process)?) {
+        return Some((sign, word, if sign == '·' { theme::faint() } else { theme::fault() }));
+    }
+    let of_partition = || {
+        let ProcessId::Broker(broker) = process else { return None };
+        role(model.view.partition(model.shown()?.id?)?, broker).map(|(_, sign, word, style)| (sign, word, style))
+    };
+    let controls = model.view.quorum_leader().is_some_and(|(leader, _)| leader == process);
+    of_partition().or(controls.then(|| ('★', "controls", theme::leader())))
+}
+
+/// The round trip between each two regions, or that their line is cut. Those that are cut come first.
+fn lines(model: &Model, regions: &[Region], pane: &mut Pane<'_>) {
+    let is_cut = |one: &Region, other: &Region| {
+        let is_cut = |from: &ProcessId, to: &ProcessId| model.view.is_cut(*from, *to) || model.view.is_cut(*to, *from);
+        // Not all machines: an application may have connected after the cut.
+        let ends = |region: &Region| -> Vec<ProcessId> {
+            let servers = region.machines.iter().filter(|machine| !matches!(machine, ProcessId::Client(_))).count();
+            region.machines.iter().copied().take(servers.max(1)).collect()
+        };
+        let (one, other) = (ends(one), ends(other));
+        !one.is_empty() && !other.is_empty() && one.iter().all(|from| other.iter().all(|to| is_cut(from, to)))
+    };
+    let pairs = regions.iter().enumerate().flat_map(|(index, one)| regions.iter().skip(index + 1).map(move |other| (one, other)));
+    let mut pairs: Vec<_> = pairs.map(|(one, other)| (one, other, is_cut(one, other))).collect();
+    pairs.sort_by_key(|(_, _, is_cut)| !is_cut);
+    let mut x = 2;
+    for (one, other, is_cut) in pairs {
+        let distance = one.distances.get(&other.name).map_or(0, |distance| distance.0);
+        let (line, style) = if is_cut {
+            ("╌╳╌".to_owned(), theme::fault())
+        } else {
+            (format!("─{}─", short_time(distance)), theme::dim())
+        };
+        let text = format!("{} {line} {}", one.name, other.name);
+        if x + width(&text) >= pane.width() {
+            pane.put(x, 0, "…", theme::dim());
+            return;
+        }
+        x = pane.put(x, 0, &text, style) + 3;
+    }
+}

@@ -1,0 +1,79 @@
+//! What `tribunal run` and the screen say about regions.
+
+#![allow(clippy::indexing_slicing, reason = "a test may panic")]
+
+use std::process::Command;
+
+use serde_json::Value;
+
+fn tribunal(arguments: &[&str]) -> String {
+    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).args(arguments).env("LANG", "C.UTF-8").output().expect("it runs");
+    assert!(done.stderr.is_empty(), "{}", String::from_utf8_lossy(&done.stderr));
+    String::from_utf8(done.stdout).expect("it prints UTF-8")
+}
+
+fn distances(arguments: &[&str]) -> Value {
+    let told: Value = serde_json::from_str(&tribunal(&[&["run", "--json"], arguments].concat())).expect("it is JSON");
+    told["distances"].clone()
+}
+
+/// The medians of Apache Kafka 4.3.0 in ms: three brokers on machines of their own, whose links delay each packet, and a Java producer with
+/// its defaults beside the first. Each row has the replicas, the time between two records in ms, and their number.
+const MEASURED: [(&str, u64, u64, u64); 5] = [
+    ("[1, 2, 3]", 1_000, 31, 225),
+    ("[1, 3]", 1_000, 31, 114),
+    ("[2, 1, 3]", 1_000, 31, 640),
+    ("[3, 1, 2]", 1_000, 31, 528),
+    ("[1, 2, 3]", 50, 400, 1_161),
+];
+
+#[test]
+fn a_write_over_regions_takes_as_long_as_on_apache_kafka() {
+    let file = std::env::temp_dir().join(format!("tribunal-regions-{}.toml", std::process::id()));
+    for (replicas, gap, count, measured) in MEASURED {
+        let sends: Vec<String> =
+            (0..count).map(|nth| format!("{{ at = \"{}ms\", value = \"{nth}\" }}", 15_000 + nth * gap)).collect();
+        let text = format!(
+            r#"name = "measured"
+            edition = 2
+            profile = "kafka"
+            duration = "50s"
+            cluster = {{ brokers = 3, controllers = 3, combined = true }}
+            network = {{ latency = ["500us", "1500us"] }}
+            regions = [
+                {{ name = "west", machines = ["b1", "shop"], distance = {{ east = "200ms", north = "100ms" }} }},
+                {{ name = "east", machines = ["b2"], distance = {{ north = "300ms" }} }},
+                {{ name = "north", machines = ["b3"] }},
+            ]
+            topics = [{{ name = "orders", assignment = [{replicas}], config = {{ "min.insync.replicas" = 2 }} }}]
+            producers = [{{ id = "shop", topic = "orders", send = [{}] }}]"#,
+            sends.join(", ")
+        );
+        std::fs::write(&file, text).expect("it can be written");
+        let writes = &distances(&[&file.to_string_lossy()])["writes"][0];
+        let median = writes["median_us"].as_u64().expect("it is a number") / 1_000;
+        assert_eq!(writes["records"], count);
+        assert!(median.abs_diff(measured) * 10 <= measured, "{replicas} every {gap} ms: {median} ms, and Kafka took {measured}");
+    }
+    drop(std::fs::remove_file(&file));
+}
+
+#[test]
+fn a_reader_fetches_in_its_own_region_only_if_the_brokers_let_it() {
+    let from_west = |arguments: &[&str]| distances(arguments)["reads"][0]["batches_from"]["west"].as_u64();
+    assert_eq!(from_west(&["21-three-regions"]), None);
+    assert!(from_west(&["21-three-regions", "--set", "replica.selector.class=LeaderSelector"]) > Some(20));
+    assert_eq!(distances(&["01-one-log"]), Value::Null);
+}
+
+#[test]
+fn the_screen_has_each_machine_in_its_region_at_every_size() {
+    let frame = |at, size| tribunal(&["watch", "21-fail-over", "--view", "cluster", "--at", at, "--snapshot", size]);
+    for size in ["60x16", "80x24", "140x40"] {
+        let shown = frame("10s", size);
+        assert!(shown.contains("west ╌╳╌ east") && shown.contains("north"), "{shown}");
+    }
+    let shown = frame("20s", "100x30");
+    assert!(shown.contains("┌ west ✖ down") && shown.contains("west ─70ms─ east"), "{shown}");
+    assert!(shown.lines().any(|line| line.contains("│ b1 ✖ down") && line.contains("│ b3 ") && line.contains("│ k3")), "{shown}");
+}
