@@ -20,7 +20,7 @@ const REASON_MAX: usize = 500;
 const TIMES: &[&str] = &["at", "after", "delay-after", "restart-after", "resume-after", "heal-after", "heal"];
 
 /// Roles that may be several processes.
-const CROWDS: &[&str] = &["followers(", "controllers", "voters-but-leader", "members(", "rack("];
+const CROWDS: &[&str] = &["followers(", "controllers", "voters-but-leader", "members(", "rack(", "region("];
 
 /// What a student has written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,6 +30,8 @@ pub struct StudentAnswer {
     pub settings: Vec<(String, String)>,
     /// As for `--fault`.
     pub faults: Vec<String>,
+    /// The number that the exercise asks for.
+    pub said: Option<u64>,
     /// The student's reason, for the teacher. It is not graded.
     pub because: Option<String>,
     /// The text of an answer in Rust.
@@ -112,6 +114,7 @@ impl StudentAnswer {
                 "seed" if exercise.may.seed => answer.seed = Some(seed(source, &entry)?),
                 "faults" if !exercise.may.faults.is_empty() => answer.faults = faults(source, exercise, &entry, &values)?,
                 "because" => answer.because = Some(because(source, &entry)?),
+                key if exercise.may.say.as_deref() == Some(key) => answer.said = Some(said(source, &entry)?),
                 key => {
                     return Err(source.mistake(
                         &entry.key_span,
@@ -176,6 +179,7 @@ fn help_for_key(exercise: &Exercise, key: &str) -> String {
         return format!("settings are below a line [set], such as {:?} = …", may.set.first().map_or(key, String::as_str));
     }
     let parts = [("set", !may.set.is_empty()), ("seed", may.seed), ("faults", !may.faults.is_empty())];
+    let parts: Vec<_> = parts.into_iter().chain(may.say.as_deref().map(|key| (key, true))).collect();
     let parts: Vec<_> = parts.iter().filter(|(_, is_allowed)| *is_allowed).map(|(name, _)| format!("`{name}`")).collect();
     format!("it has {}", parts.join(" and "))
 }
@@ -190,12 +194,18 @@ fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, Mi
     }
 }
 
+fn whole(entry: &WrittenKey<'_>) -> Option<u64> {
+    let DeValue::Integer(number) = entry.value else { return None };
+    u64::from_str_radix(number.as_str(), number.radix()).ok()
+}
+
+fn said(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, Mistake> {
+    whole(entry)
+        .ok_or_else(|| source.mistake(&entry.span, format!("`{}` must be a whole number from 0 on", entry.key), "without quotes"))
+}
+
 fn seed(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, Mistake> {
-    let number = match entry.value {
-        DeValue::Integer(number) => u64::from_str_radix(number.as_str(), number.radix()).ok(),
-        _ => None,
-    };
-    number.ok_or_else(|| source.mistake(&entry.span, "`seed` must be a whole number from 0 on", "such as 7 or 0x2a17"))
+    whole(entry).ok_or_else(|| source.mistake(&entry.span, "`seed` must be a whole number from 0 on", "such as 7 or 0x2a17"))
 }
 
 fn settings(
@@ -215,6 +225,7 @@ fn settings(
             let is_split = matches!(entry.value, DeValue::Table(_));
             let all = exercise.may.set.iter().map(String::as_str);
             let help = match nearest(entry.key, all.clone()) {
+                _ if exercise.may.say.as_deref() == Some(entry.key) => "it is no setting: write it above the line [set]".to_owned(),
                 _ if is_split => format!("write the whole key in quotes: {:?}", all.clone().next().unwrap_or_default()),
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => format!("it may change {}", all.collect::<Vec<_>>().join(", ")),

@@ -116,6 +116,8 @@ pub struct AllowedChanges {
     pub seed: bool,
     /// The kinds of faults that it may have, such as `crash`.
     pub faults: Vec<String>,
+    /// The key under which it says a number of the run, such as `lost`. A goal has its `says`.
+    pub say: Option<String>,
 }
 
 /// Something that must be true of the run, or of each run with many seeds.
@@ -154,6 +156,8 @@ pub struct Goal {
     pub counts: BTreeMap<String, String>,
     #[serde(default)]
     pub values: Vec<ExpectedValue>,
+    /// The value of the run that the answer must say, as in a scenario's guide: `lost records of orders-0`.
+    pub says: Option<String>,
     /// Keys whose records must be processed in the order in which they were written.
     #[serde(default)]
     pub keys_in_order: Vec<String>,

@@ -15,7 +15,7 @@ use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::{Outcome, Trial};
 
 use super::answer::StudentAnswer;
-use super::exercise::{Exercise, Goal};
+use super::exercise::{Exercise, ExpectedValue, Goal};
 use super::shop::Orders;
 use super::{rust, steps, wanted};
 use crate::files::quoted;
@@ -177,9 +177,10 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
     if let Some(task) = &exercise.rust {
         return rust::grade(exercise, task, answer, first_seed);
     }
-    let judged = |goal: &Goal| match goal.smallest_by {
-        Some(by) => Ok(judge_smallest(exercise, goal, answer, by, first_seed)),
-        None => judge_moments(exercise, goal, answer, first_seed),
+    let judged = |goal: &Goal| match (goal.smallest_by, &goal.says) {
+        (Some(by), _) => Ok(judge_smallest(exercise, goal, answer, by, first_seed)),
+        (None, Some(ask)) => judge_said(exercise, goal, answer, ask, first_seed),
+        (None, None) => judge_moments(exercise, goal, answer, first_seed),
     };
     Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, Mistake>>()?, ..Report::default() })
 }
@@ -198,6 +199,19 @@ fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: 
         Miss { found, why: goal.why.clone(), ..Miss::default() }
     });
     Judged { text: goal.text.clone(), miss, reached_by: None }
+}
+
+/// Judges whether the number in the answer is the value `ask` of the run with its settings. A miss does not give that value away.
+fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &str, first_seed: u64) -> Result<Judged, Mistake> {
+    let key = exercise.may.say.as_deref().unwrap_or_default();
+    let Some(said) = answer.said else {
+        let miss = Miss { found: format!("your file has no line `{key} = …`"), why: goal.why.clone(), ..Miss::default() };
+        return Ok(Judged { text: goal.text.clone(), miss: Some(miss), reached_by: None });
+    };
+    let values = vec![ExpectedValue { ask: ask.to_owned(), by: None, is: format!("= {said}") }];
+    let judged = judge(exercise, &Goal { values, is_of_one_run: true, ..goal.clone() }, answer, first_seed, None)?;
+    let found = format!("you say {key} = {said}, and the run with your settings has another number");
+    Ok(Judged { miss: judged.miss.map(|miss| Miss { found, steps: Vec::new(), ..miss }), ..judged })
 }
 
 /// Judges a goal at each of its moments. The first miss counts.

@@ -9,6 +9,7 @@ mod groups;
 mod learn;
 mod one_log;
 mod practice;
+mod regions;
 mod replication;
 mod time_and_keys;
 mod transactions;
@@ -40,6 +41,7 @@ pub const CHAPTERS: &[&[Excerpt]] = &[
     uses::USES,
     learn::LEARN,
     applications::APPLICATIONS,
+    regions::REGIONS,
     found::FOUND,
 ];
 
