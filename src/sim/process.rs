@@ -40,6 +40,7 @@ impl ProcessIndex {
 }
 
 /// Every kind of machine.
+#[allow(clippy::large_enum_variant, reason = "there are few, and most turns are those of nodes")]
 #[derive(Clone, Debug)]
 pub enum Process {
     /// A broker, a controller, or both.

@@ -119,7 +119,7 @@ impl Controller {
         match request.responder() {
             // Also for the quorum, which answers although this controller is not active.
             Responder::Controller if matches!(request, Request::Envelope(_)) => {
-                dispatch!(Controller: request => self.handle(request, reply_to, cx))
+                dispatch!(Controller: request => self.handle(request, reply_to, cx));
             }
             Responder::Controller if !self.is_active() => cx.reply(reply_to, request.refused(ErrorCode::NotController)),
             Responder::Controller => dispatch!(Controller: request => self.handle(request, reply_to, cx)),

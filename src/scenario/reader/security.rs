@@ -36,6 +36,7 @@ pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, 
         let over = TableOverlay::new(&USER, Some(&table), "", &given)?;
         let mut acls = over.or("may", Vec::new(), |item| rights(item, name, true))?;
         acls.extend(over.or("may-not", Vec::new(), |item| rights(item, name, false))?);
+        #[allow(clippy::redundant_closure_for_method_calls, reason = "the method alone is not generic over the lifetime")]
         let user = UserSpec { name: name.to_owned(), is_super: over.or("super", false, |item| item.truth())?, acls };
         table.close();
         if user.is_super && name == WILDCARD {

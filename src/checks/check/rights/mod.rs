@@ -67,8 +67,9 @@ impl RequestRights {
             }
             Fact::Raft(RaftFact::MetadataApplied { end }) => self.apply(event.process, *end),
             Fact::Network(NetworkFact::ClientAuthenticated { connection, identity, access, .. }) => {
+                let known = self.clients.insert(*connection, (Arc::clone(identity), *access));
                 // The login has come with a request.
-                if self.clients.insert(*connection, (Arc::clone(identity), *access)).is_none() {
+                if known.is_none() {
                     self.arrive(event.trail.origin, event.process, *connection);
                 }
             }

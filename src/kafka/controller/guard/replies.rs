@@ -77,7 +77,7 @@ impl Amendment {
             }
             // Kafka differs: its coordinator leaves such topics out when it resolves a pattern, by the rights of one member.
             Response::ConsumerGroupHeartbeat(heartbeat) => {
-                heartbeat.assignment.iter_mut().for_each(|all| all.retain(sees_partition))
+                heartbeat.assignment.iter_mut().for_each(|all| all.retain(sees_partition));
             }
             _ => {}
         }
