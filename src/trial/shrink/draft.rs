@@ -9,11 +9,12 @@ use crate::scenario::Scenario;
 use crate::time::Duration;
 
 /// The tables of a scenario in the order in which its story is told. Those that are not here come first.
-const ORDER: [&str; 14] = [
+const ORDER: [&str; 15] = [
     "cluster",
     "variants",
     "servers",
     "network",
+    "regions",
     "disk",
     "clocks",
     "topics",

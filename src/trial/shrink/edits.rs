@@ -58,8 +58,12 @@ fn name_of(table: &Value) -> Option<String> {
     table.get("name").or_else(|| table.get("id")).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// A producer goes with its topic, and a fault with its only target.
+/// A producer goes with its topic, and a fault with its only target. A region stays without the client.
 fn remove_users(draft: &mut Draft, name: &str) {
+    let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
+    for machines in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
+        machines.retain(|machine| machine.as_str() != Some(name));
+    }
     for list in LISTS {
         if let Some(Value::Array(tables)) = draft.0.get_mut(list) {
             tables.retain(|table| !mentions(table, name));
