@@ -73,6 +73,10 @@ impl Script {
         has_new
     }
 
+    pub(super) fn is_before_first_command(&self) -> bool {
+        self.is_started && self.next_command == 0
+    }
+
     /// The time of the next step.
     pub(super) fn next_time(&self) -> Option<Instant> {
         if !self.is_started {

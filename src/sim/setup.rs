@@ -11,7 +11,7 @@ use crate::config::{BrokerConfig, ProducerConfig, TopicConfig, TransactionRules}
 use crate::context::Command;
 use crate::controller::records::MetadataRecord;
 use crate::event::{RunFacts, VoterSetFacts};
-use crate::ids::{DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
+use crate::ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::node::NodeSetup;
 use crate::protocol::CreateTopicsRequest;
 use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, Scenario, run_text};
@@ -37,6 +37,8 @@ pub(super) struct Setup {
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
+    /// With regions: until when the topics of the scenario wait for all brokers. One may never come.
+    pub topics_wait_until: Instant,
     latency: LatencyTable,
     distances: Option<DistanceTable>,
     pub disk: DiskSpec,
@@ -109,6 +111,11 @@ impl Setup {
             is_voter_uuid_on: scenario.variants.voter_uuid.is_on(),
             topic_defaults: scenario.cluster.topic_defaults.clone(),
             end: Instant::ZERO.plus(scenario.duration),
+            topics_wait_until: if scenario.geography.regions.is_empty() || scenario.topics.is_empty() {
+                Instant::ZERO
+            } else {
+                Instant::ZERO.plus(scenario.admin.request_timeout)
+            },
             disk: scenario.disk,
             chaos: scenario.chaos.clone().filter(|chaos| !chaos.kinds.is_empty()),
             spares_single_copies: scenario.spares_single_copies,
@@ -173,6 +180,12 @@ impl Setup {
         let directory = self.is_voter_uuid_on.then_some(DirectoryId(1));
         let voters = self.controllers.iter().take(self.voters).map(|voter| VoterKey { voter: *voter, directory });
         VoterSetFacts { offset: Offset::ZERO, epoch: LeaderEpoch::ZERO, voters: voters.collect() }
+    }
+
+    /// The brokers that start with the run.
+    pub(super) fn first_brokers(&self) -> impl Iterator<Item = BrokerId> {
+        let first = self.processes.iter().filter(|process| process.plan.start == Instant::ZERO);
+        first.filter_map(|process| if let ProcessId::Broker(broker) = process.id { Some(broker) } else { None })
     }
 
     pub(super) fn broker_count(&self) -> u16 {

@@ -429,7 +429,20 @@ impl World {
         }
     }
 
+    /// Whether the admin client waits with the topics of the scenario. Brokers far from the controller are unfenced last, and a topic that
+    /// is created before has all its leaders in one region.
+    fn waits_for_brokers(&self, index: ProcessIndex) -> bool {
+        self.now < self.setup.topics_wait_until
+            && index == self.setup.admin()
+            && self.scripts.get(index.as_usize()).is_some_and(Script::is_before_first_command)
+            && self.setup.first_brokers().any(|broker| !self.roles.is_unfenced(broker))
+    }
+
     fn run_script(&mut self, index: ProcessIndex) -> Option<Turn> {
+        if self.waits_for_brokers(index) {
+            self.queue.set(index, Timer::Script, self.now.plus(Duration::from_millis(1)));
+            return None;
+        }
         let process = self.id(index);
         let step = self.scripts.get_mut(index.as_usize())?.next(self.now, process, &mut self.choices);
         self.set_script_timer(index);

@@ -77,3 +77,42 @@ fn the_screen_has_each_machine_in_its_region_at_every_size() {
     assert!(shown.contains("┌ west ✖ down") && shown.contains("west ─70ms─ east"), "{shown}");
     assert!(shown.lines().any(|line| line.contains("│ b1 ✖ down") && line.contains("│ b3 ") && line.contains("│ k3")), "{shown}");
 }
+
+#[test]
+fn a_client_that_a_region_names_goes_when_a_run_is_made_small() {
+    let file = std::env::temp_dir().join(format!("tribunal-regions-small-{}.toml", std::process::id()));
+    let text = r#"name = "far"
+        duration = "6s"
+        luck = "none"
+        cluster = { brokers = 2 }
+        regions = [
+            { name = "east", machines = ["b2", "k1", "idler"], distance = { west = "70ms" } },
+            { name = "west", machines = ["b1", "shop"] },
+        ]
+        topics = [{ name = "orders", assignment = [[1, 2]] }]
+        producers = [{ id = "shop", topic = "orders", config = { acks = "1" }, load = { from = "1s", rate = 5 } }]
+        consumers = [{ id = "idler", assign = ["orders-0"] }]
+        faults = [{ at = "2s", cut = ["west", "east"], heal-after = "1s" }, { at = "2.5s", power-off = "west" }]"#;
+    std::fs::write(&file, text).expect("it can be written");
+    let done = Command::new(env!("CARGO_BIN_EXE_tribunal")).arg("shrink").arg(&file).arg("--lost").output().expect("it runs");
+    drop(std::fs::remove_file(&file));
+    let small = String::from_utf8_lossy(&done.stdout);
+    assert!(small.contains("machines") && small.contains("shop") && !small.contains("idler"), "{done:?}");
+}
+
+#[test]
+fn a_broker_far_from_the_controller_leads_what_it_is_assigned() {
+    let file = std::env::temp_dir().join(format!("tribunal-regions-far-{}.toml", std::process::id()));
+    let text = r#"name = "far"
+        duration = "3s"
+        cluster = { brokers = 2 }
+        regions = [{ name = "west", machines = ["b1"], distance = { east = "70ms" } }, { name = "east", machines = ["b2", "k1"] }]
+        topics = [{ name = "orders", assignment = [[1, 2]] }]
+        producers = [{ id = "shop", topic = "orders", load = { rate = 5 } }]"#;
+    std::fs::write(&file, text).expect("it can be written");
+    for seed in ["1", "2", "3"] {
+        let writes = &distances(&[&file.to_string_lossy(), "--seed", seed])["writes"];
+        assert!(writes[0]["leader_region"] == "west" && writes[1].is_null(), "{writes}");
+    }
+    drop(std::fs::remove_file(&file));
+}
