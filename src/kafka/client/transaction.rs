@@ -307,6 +307,7 @@ mod tests {
             assert_eq!(manager.may_send(QueueId::from_number(0)), rules == TransactionRules::Version2);
             if rules == TransactionRules::Kip98 {
                 assert_eq!(manager.next_request(true), Some(TransactionRequest::AddPartitions));
+                manager.note_partitions_asked();
                 manager.note_partitions_added();
             }
             assert_eq!(manager.call(TransactionCall::Commit, None), CallResult::Waiting);
@@ -346,6 +347,7 @@ mod tests {
             let mut manager = ready(TransactionRules::Kip98);
             manager.call(TransactionCall::Begin, None);
             manager.note_partition(QueueId::from_number(0));
+            manager.note_partitions_asked();
             manager.note_partitions_added();
             if is_aborting_already {
                 manager.call(TransactionCall::Abort, None);
