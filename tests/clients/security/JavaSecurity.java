@@ -41,6 +41,8 @@ public class JavaSecurity {
             while (error.getCause() != null) error = error.getCause();
             // Of a missing right on the cluster Kafka's text has the whole request.
             boolean hasText = !(error instanceof org.apache.kafka.common.errors.ClusterAuthorizationException);
+            // With KIP-848 the metadata and the heartbeat are both refused, in other words, and either answer may come first.
+            hasText &= !title.endsWith("KIP-848");
             outcome = error.getClass().getSimpleName() + (hasText ? ": " + error.getMessage() : "");
         }
         System.out.println(title + ": " + outcome);
