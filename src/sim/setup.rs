@@ -152,6 +152,7 @@ impl Setup {
         self.processes.iter().map(|process| process.id).collect()
     }
 
+    #[inline]
     pub(super) fn latency(&self, from: ProcessIndex, to: ProcessIndex) -> Odds {
         let near = self.latency.between(from, to);
         self.distances.as_ref().map_or(near, |distances| distances.latency(near, from, to))
