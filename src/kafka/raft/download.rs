@@ -1,32 +1,34 @@
-//! A snapshot that is being fetched from the leader, part by part.
+//! Downloads a snapshot from the leader (KIP-630).
 //!
-//! Invariant: the parts belong to one snapshot and follow each other without a gap. A download that is interrupted (by a new
-//! leader, an error, or a lost connection) is dropped, and starts again with the next fetch.
+//! A replica that needs records from before the leader's log start offset downloads a snapshot instead. The replica sends one
+//! FetchSnapshot request per chunk, and each request gives the number of bytes received so far.
 //!
-//! Source: KIP-630. Called by: [`super::following`], [`super::observer`].
+//! Invariant: the chunks belong to one snapshot and are contiguous. If a new leader, an error or a lost connection interrupts a
+//! download, the download is discarded and restarts with the next fetch.
 //!
-//! Kafka differs: it keeps the parts in a file and resumes there; here they are in memory until the snapshot is complete.
+//! Kafka differs: Kafka stores the chunks in a file and resumes from that file. The simulator keeps the chunks in memory until the
+//! snapshot is complete.
 
 use bytes::{Bytes, BytesMut};
 
 use tribunal_model::ids::LeaderEpoch;
 use tribunal_model::protocol::{FetchSnapshotRequest, FetchSnapshotResponse, SnapshotId};
 
-/// A partly fetched snapshot.
+/// A partially downloaded snapshot.
 #[derive(Clone, Debug)]
 pub(super) struct SnapshotDownload {
     pub id: SnapshotId,
     bytes: BytesMut,
 }
 
-/// The result of a part.
+/// The result of adding a chunk to a snapshot download.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum DownloadStep {
-    /// More parts follow.
+    /// More chunks remain to be fetched.
     More,
-    /// It was the last: the bytes of the whole snapshot.
+    /// The download is complete. Contains the bytes of the whole snapshot.
     Last(Bytes),
-    /// It does not fit: start again.
+    /// The response has an error or does not continue the download, so the download must restart.
     Interrupted,
 }
 
@@ -35,13 +37,13 @@ impl SnapshotDownload {
         Self { id, bytes: BytesMut::new() }
     }
 
-    /// The request for the next part.
+    /// Builds the request for the next chunk.
     pub(super) fn request(&self, max_bytes: u32, current_leader_epoch: LeaderEpoch) -> FetchSnapshotRequest {
         FetchSnapshotRequest { snapshot: self.id, position: self.bytes.len() as u64, max_bytes, current_leader_epoch }
     }
 
     pub(super) fn take(&mut self, response: &FetchSnapshotResponse) -> DownloadStep {
-        // A part at another position, for example of a repeated request, would make a damaged file.
+        // A chunk at the wrong position, such as the response to a retried request, would corrupt the file.
         let fits = response.snapshot == self.id && response.position == self.bytes.len() as u64 && !response.bytes.is_empty();
         if response.error.is_some() || !fits {
             return DownloadStep::Interrupted;

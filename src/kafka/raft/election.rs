@@ -1,14 +1,19 @@
-//! Voting: requesting, granting and counting votes; and how a new leader, or one that resigns, informs the others.
+//! Leader election in the metadata quorum.
 //!
-//! Invariant: a vote is on disk before it is sent, and in one epoch it goes to one candidate only. A pre-vote changes nothing
-//! (KIP-996). A follower that receives answers from its leader does not help to replace it.
+//! A voter that loses contact with its leader first asks the other voters for pre-votes, without incrementing its epoch (KIP-996).
+//! If a majority grants the pre-vote, the voter increments the epoch, votes for itself and requests real votes. A voter supports a
+//! candidate only if the candidate's log is at least as up to date as its own. The winner announces its leadership with
+//! BeginQuorumEpoch. A leader that resigns sends EndQuorumEpoch, so that the other voters can start an election without waiting for
+//! a timeout.
 //!
-//! Source: KIP-595, KIP-853, KIP-996; Kafka's `EpochState.canGrantVote`, `KafkaRaftClient.handleVoteRequest`.
+//! Invariant: a vote is written to disk before it is sent, and a voter votes for at most one candidate per epoch. Granting a
+//! pre-vote changes no state (KIP-996). A follower that is receiving responses from its leader rejects attempts to replace that
+//! leader.
 //!
-//! Called by: [`super::member`].
+//! See KIP-595, KIP-853 and KIP-996, and Kafka's `EpochState.canGrantVote` and `KafkaRaftClient.handleVoteRequest`.
 //!
-//! Kafka differs: after its leader has resigned, a follower here votes for another at once; there it waits for its own back-off
-//! to end.
+//! Kafka differs: after the leader resigns, a follower in Kafka waits for its own backoff to expire before it votes for another
+//! server. A simulated follower votes immediately.
 
 use super::leader::LeaderState;
 use super::member::{Ballot, QuorumMember, ResignedState, RoleState};
@@ -23,11 +28,11 @@ use tribunal_model::protocol::{
 };
 
 impl QuorumMember {
-    /// The election timeout has passed.
+    /// Handles the expiry of the election timeout.
     pub(super) fn end_election_wait(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         match &self.role {
             RoleState::Prospective(_) => self.lose_pre_vote(cx),
-            // It led the present epoch, so it needs a new one.
+            // This server was the leader of the current epoch, so it must move to a new epoch.
             RoleState::Resigned(_) => self.become_unattached(self.state.epoch.next(), cx),
             RoleState::Unattached(_) | RoleState::Candidate(_) if self.is_voter() => self.start_election(cx),
             RoleState::Candidate(_) => self.become_unattached(self.state.epoch, cx),
@@ -35,7 +40,7 @@ impl QuorumMember {
         }
     }
 
-    /// Counts the votes.
+    /// Counts the votes or pre-votes received so far, and changes the role if the result requires it.
     pub(super) fn count_votes(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let voters = &self.log.voters().voters;
         let count = |ballot: &Ballot| {
@@ -55,19 +60,19 @@ impl QuorumMember {
                     let granted = ballot.granted.clone();
                     self.become_leader(&granted, cx)
                 }
-                // It waits for the rest of the election timeout, in which another candidate may win. The timeout is random, so no
-                // further back-off is needed (KAFKA-18345).
+                // The candidate waits out the election timeout, during which another candidate may win. The timeout is randomized,
+                // so no additional backoff is needed (KAFKA-18345).
                 Election::Lost | Election::Open => Ok(()),
             },
             RoleState::Unattached(_) | RoleState::Leader(_) | RoleState::Follower(_) | RoleState::Resigned(_) => Ok(()),
         }
     }
 
-    /// The pre-vote is lost: follows the leader it knew, or waits for one.
+    /// Handles a failed pre-vote. The server follows its last known leader, or waits for a leader if none is known.
     fn lose_pre_vote(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         match self.state.leader.filter(|leader| *leader != self.me.voter) {
-            // The others have probably refused because they can reach that leader, so this server tries to reach it again
-            // (KIP-996).
+            // The other voters probably rejected the pre-vote because they can still reach the leader, so this server tries the
+            // leader again (KIP-996).
             Some(leader) => self.become_follower(self.state.epoch, leader, cx),
             None => self.become_unattached(self.state.epoch, cx),
         }
@@ -83,6 +88,8 @@ impl QuorumMember {
         self.log.voters().voters.iter().filter(unanswered).map(ask).collect()
     }
 
+    /// Handles a Vote request, which asks for either a vote or a pre-vote.
+    ///
     /// Tests: `tests/machines/golden/raft/a_candidate_with_a_stale_log_gets_no_vote.script`,
     /// `tests/machines/golden/raft/a_pre_vote_does_not_raise_the_epoch.script`.
     pub(super) fn handle_vote(
@@ -92,12 +99,12 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let VoteRequest { epoch, candidate, pre_vote, .. } = request;
-        // A higher epoch ends the present one, whichever server wins the election.
+        // A higher epoch ends the current epoch, regardless of which server wins the election.
         if epoch > self.state.epoch {
             self.become_unattached(epoch, cx)?;
         }
-        // A request names the voter with its directory. With another disk this server has neither the log nor the vote of the voter
-        // that is meant, and must not answer for it (KIP-853).
+        // The request identifies the voter by node ID and directory ID. If its disk was replaced, this server has neither the log
+        // nor the vote of the intended voter, so it must not vote on that voter's behalf (KIP-853).
         let error = if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if is_same(request.voter, self.me) {
@@ -119,35 +126,35 @@ impl QuorumMember {
     }
 
     // ANCHOR: would-vote-for
-    /// Whether it may vote for that candidate in this epoch, by its role.
+    /// Returns whether this server's role allows it to vote for `candidate` in the current epoch.
     fn would_vote_for(&self, candidate: VoterKey, is_up_to_date: bool, pre_vote: bool) -> bool {
         match &self.role {
             RoleState::Unattached(_) | RoleState::Prospective(_) if pre_vote => is_up_to_date,
             RoleState::Unattached(_) | RoleState::Prospective(_) => match self.state.voted_for {
-                // One vote per epoch; a repeated request gets the same answer.
+                // A voter has one vote per epoch, so a retried request gets the same response.
                 Some(chosen) => chosen == candidate,
                 None => self.state.leader.is_none() && is_up_to_date,
             },
-            // A candidate has voted for itself. A pre-vote gives nothing away, so only the log counts.
+            // A candidate has already voted for itself. A pre-vote is not binding, so only the log comparison matters.
             RoleState::Candidate(_) | RoleState::Resigned(_) => pre_vote && is_up_to_date,
-            // A follower that reaches its leader does not help a server that was cut off to disturb it (KIP-996).
+            // A follower that can reach its leader rejects pre-votes, so a partitioned server cannot disrupt the leader (KIP-996).
             RoleState::Follower(follower) => pre_vote && is_up_to_date && !follower.has_fetched,
             RoleState::Leader(_) => false,
         }
     }
     // ANCHOR_END: would-vote-for
 
-    /// The one place where a vote for another is granted: it is written, then reported. The voter's own election timeout starts
-    /// again.
+    /// Persists a vote for `candidate`, emits the event and restarts the election timeout. Every vote for another server goes
+    /// through this function.
     fn vote_for(&mut self, candidate: VoterKey, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if self.state.voted_for == Some(candidate) {
-            return Ok(()); // a repeated request: the answer was lost
+            return Ok(()); // The candidate retried because the response was lost.
         }
-        assert!(self.state.voted_for.is_none(), "a voter votes once an epoch");
+        assert!(self.state.voted_for.is_none(), "a voter votes at most once per epoch");
         self.state.voted_for = Some(candidate);
         self.state.write(self.setup.variants.folder_sync, cx)?;
         cx.emit(RaftFact::VoteCast { epoch: self.state.epoch, candidate });
-        // The candidate has at least the log of this voter, so it gets the time to win (Raft, figure 2).
+        // The candidate's log is at least as up to date as this voter's log, so give the candidate time to win (Raft, figure 2).
         self.arm_election_timer(cx);
         Ok(())
     }
@@ -159,7 +166,7 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         self.peers.succeed(from);
-        // First: a higher epoch or a leader ends this election, whatever the answer was.
+        // Check the epoch first, because a higher epoch or a known leader ends the election whether or not the vote was granted.
         if self.learn(response.epoch, response.leader, cx)? {
             return Ok(());
         }
@@ -171,9 +178,9 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// BeginQuorumEpoch is sent to each voter until it fetches or answers.
+    /// Builds a BeginQuorumEpoch request for each voter that has not yet fetched or responded.
     pub(super) fn begin_requests(&self, leader: &LeaderState) -> Vec<(ProcessId, Request)> {
-        // Kafka differs: it sends the request to all voters again after every half of `controller.quorum.fetch.timeout.ms`
+        // Kafka differs: Kafka resends the request to all voters at intervals of half of `controller.quorum.fetch.timeout.ms`
         // (`LeaderState.beginQuorumEpochTimer`).
         let request = |voter: VoterKey| {
             let request = BeginQuorumEpochRequest { leader: self.me.voter, epoch: self.state.epoch, voter };
@@ -199,9 +206,9 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// The error for an older epoch, or for a second leader of the present one.
+    /// Returns an error code if `epoch` is stale or if the current epoch already has a different leader.
     fn refuse_leader(&self, epoch: LeaderEpoch, leader: ProcessId) -> Option<ErrorCode> {
-        // An epoch has one leader, so a second one was elected by another set of voters.
+        // An epoch has only one leader, so a second leader must have been elected by a different voter set.
         let is_second = epoch == self.state.epoch && self.state.leader.is_some_and(|known| known != leader);
         if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
@@ -216,7 +223,8 @@ impl QuorumMember {
         QuorumEpochResponse { error, epoch: self.state.epoch, leader: self.leader() }
     }
 
-    /// Handles the answer to BeginQuorumEpoch or EndQuorumEpoch. It is for the present role: an earlier one's are dropped.
+    /// Handles a BeginQuorumEpoch or EndQuorumEpoch response. Responses to requests sent in an earlier role have already been
+    /// dropped.
     pub(super) fn handle_epoch_response(
         &mut self,
         from: ProcessId,
@@ -243,7 +251,8 @@ impl QuorumMember {
         resigned.unconfirmed.iter().map(request).collect()
     }
 
-    /// The leader resigns: the first successor starts an election at once, the others one after another.
+    /// Handles the leader's resignation. The first preferred successor starts an election immediately, and the other voters wait
+    /// for increasing backoffs.
     pub(super) fn handle_end_quorum_epoch(
         &mut self,
         reply_to: ReplyTo,
@@ -255,13 +264,13 @@ impl QuorumMember {
             self.learn(request.epoch, Some(request.leader), cx)?;
             let me = self.me.voter;
             if let RoleState::Follower(follower) = &mut self.role {
-                // From here on it grants pre-votes, although its leader has answered lately.
+                // The follower now grants pre-votes, even though its leader responded recently.
                 follower.has_fetched = false;
                 let successors = &request.preferred_successors;
-                // A leader that is resigned since its restart sends no list: then no voter waits for another.
+                // A leader that restarted in the Resigned role sends no successor list, in which case no voter backs off.
                 let index = successors.iter().position(|successor| *successor == me).unwrap_or(0);
                 let longest = self.setup.config.quorum_election_backoff_max;
-                // One after another, so that they do not split the votes (KIP-595).
+                // Stagger the elections to avoid a split vote (KIP-595).
                 self.arm_fetch_timer(quorum::successor_backoff(index, successors.len(), longest), cx);
             }
         }
@@ -270,7 +279,7 @@ impl QuorumMember {
     }
 }
 
-/// Whether a request is addressed to this voter: by its id, and by its directory as far as both are known.
+/// Returns whether a request is addressed to this voter. The node IDs must match, and so must the directory IDs if both are known.
 fn is_same(addressed: VoterKey, me: VoterKey) -> bool {
     let is_other_directory = addressed.directory.zip(me.directory).is_some_and(|(addressed, own)| addressed != own);
     addressed.voter == me.voter && !is_other_directory

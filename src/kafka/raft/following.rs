@@ -1,12 +1,17 @@
-//! Fetching from the leader; an observer without a leader asks the voters for it.
+//! Replication of the metadata log on a follower.
 //!
-//! Invariant: fetched records are flushed before the next fetch acknowledges them, also on an observer: it may become a voter by
-//! a record that it has not fetched yet.
+//! A follower sends Fetch requests that contain its log end offset and the epoch of its last record. The leader responds with new
+//! records, with a diverging epoch that makes the follower truncate its log, or with the ID of a snapshot to download. If the
+//! leader does not respond within the fetch timeout, a voter starts an election. An observer that knows no leader discovers the
+//! leader by fetching from each voter in turn.
 //!
-//! Source: KIP-595, KIP-630; Kafka's `KafkaRaftClient.handleFetchResponse`. Called by: [`super::member`].
+//! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush too, because a record that an
+//! observer has not yet fetched may have made it a voter.
 //!
-//! Kafka differs: a fetch waits on the leader for a quarter of `controller.quorum.fetch.timeout.ms`. There the wait is a constant
-//! of 500 ms, with a default timeout of 2 s; here both are shorter in the profile `fast`.
+//! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
+//!
+//! Kafka differs: the simulated leader holds a fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka uses a
+//! fixed wait of 500 ms and a default timeout of 2 s. The `fast` profile shortens both the wait and the timeout.
 
 use super::download::{DownloadStep, SnapshotDownload};
 use super::member::{FollowerState, QuorumMember, RoleState};
@@ -22,11 +27,12 @@ use tribunal_model::protocol::{FetchRequest, FetchResponse, FetchSnapshotRespons
 use tribunal_model::time::Duration;
 
 impl QuorumMember {
-    /// The next fetch: to the leader. An observer without one, or that cannot reach it, asks a voter.
+    /// Builds the next fetch request, which normally goes to the leader. An observer that does not know or cannot reach the leader
+    /// fetches from a voter instead.
     pub(super) fn fetch_request(&self) -> Option<(ProcessId, Request)> {
         let (server, download) = match &self.role {
-            // Any voter can name a new leader. A voter itself does not ask: it keeps trying until its fetch timeout starts an
-            // election.
+            // An observer can discover the new leader from any voter. A voter keeps retrying its current leader until the fetch
+            // timeout triggers an election.
             RoleState::Follower(follower) if !self.is_voter() && self.peers.failures(follower.leader) > 0 => {
                 (self.voter_in_turn(follower.next_voter)?, None)
             }
@@ -41,7 +47,7 @@ impl QuorumMember {
         };
         let is_busy = self.log.voters().voters.iter().any(|key| self.peers.is_awaiting(key.voter));
         if is_busy && !self.is_voter() {
-            return None; // one question at a time
+            return None; // An observer has at most one request in flight.
         }
         if let Some(download) = download {
             let max_bytes = self.setup.config.quorum_fetch_snapshot_max_bytes;
@@ -61,8 +67,8 @@ impl QuorumMember {
         Some((server, request.into()))
     }
 
-    /// The next voter that is not backing off. The leader is included, because this copy of the log may not have it among the
-    /// voters yet.
+    /// Returns the next voter that is not in backoff. The leader is always included, because the local log may not yet list it as a
+    /// voter.
     fn voter_in_turn(&self, turn: usize) -> Option<ProcessId> {
         let mut candidates = self.other_voters();
         candidates.extend(self.state.leader.filter(|leader| *leader != self.me.voter));
@@ -70,11 +76,11 @@ impl QuorumMember {
         candidates.get(turn.checked_rem(candidates.len())?).copied()
     }
 
-    /// The fetch timeout has passed: a voter starts an election. An observer only stops following, so that it can vote: by a
-    /// record that it has not fetched yet it may be a voter, whose vote is needed.
+    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer only becomes willing to vote, because a
+    /// record that it has not yet fetched may have made it a voter whose vote is needed.
     ///
-    /// Kafka differs: its `FollowerState` keeps for ever that the leader answered once (`hasFetchedFromLeader`), and only a voter
-    /// leaves that state after a timeout.
+    /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader has responded, and only a voter
+    /// leaves that state on a timeout.
     pub(super) fn lose_leader(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let is_voter = self.is_voter();
         let RoleState::Follower(follower) = &mut self.role else { return Ok(()) };
@@ -82,7 +88,7 @@ impl QuorumMember {
             follower.has_fetched = false;
             return Ok(());
         }
-        // The leader may be back later, and a new request would wait behind the lost one on this connection.
+        // Close the connection. Otherwise, if the leader comes back, a new request would be stuck behind the lost request.
         if self.peers.is_awaiting(follower.leader) {
             cx.close(follower.leader, Purpose::Quorum);
             self.peers.disconnect(follower.leader);
@@ -105,19 +111,20 @@ impl QuorumMember {
             return self.handle_error(from, &item, cx);
         }
         if let RoleState::Unattached(_) = self.role {
-            self.become_follower(self.state.epoch, from, cx)?; // it answered: it leads this epoch
+            self.become_follower(self.state.epoch, from, cx)?; // Only the leader of this epoch responds without an error.
         }
         if !self.note_leader_response(from, cx) {
             return Ok(());
         }
-        // The next fetch shows whether the logs agree then. If not, the leader answers with an earlier epoch (KIP-595).
+        // After the truncation, the next fetch checks whether the logs match. If they still diverge, the leader returns an earlier
+        // epoch (KIP-595).
         if let Some(diverging) = item.diverging_epoch {
             if self.log.truncate(diverging, self.high_watermark, cx)? {
                 self.adopt_voters(cx);
             }
             return Ok(());
         }
-        // The leader no longer has the next records: the snapshot has replaced them (KIP-630).
+        // The leader has replaced the requested records with a snapshot (KIP-630).
         if let (Some(id), RoleState::Follower(follower)) = (item.snapshot, &mut self.role) {
             follower.download = Some(SnapshotDownload::new(id));
             return Ok(());
@@ -125,7 +132,7 @@ impl QuorumMember {
         self.append_batches(from, &item, cx)
     }
 
-    /// An error may name the leader and its epoch.
+    /// Handles an error in a fetch response, which may identify the current leader and epoch.
     fn handle_error(&mut self, from: ProcessId, item: &FetchedPartition, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if let Some(hint) = item.current_leader
             && self.learn(hint.epoch, Some(hint.leader.process()), cx)?
@@ -134,7 +141,7 @@ impl QuorumMember {
             self.peers.succeed(hint.leader.process());
             return Ok(());
         }
-        // That server knows no newer leader, so an observer asks the next one.
+        // The responding server knows of no newer leader, so an observer tries the next voter.
         match &mut self.role {
             RoleState::Follower(FollowerState { next_voter, .. }) => *next_voter += 1,
             RoleState::Unattached(seeker) => seeker.next_voter += 1,
@@ -144,7 +151,7 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// The leader has answered. False if this server does not follow it.
+    /// Records a response from the leader. Returns `false` if this server is not following `from`.
     fn note_leader_response(&mut self, from: ProcessId, cx: &mut Context<'_>) -> bool {
         let RoleState::Follower(follower) = &mut self.role else { return false };
         if follower.leader != from {
@@ -152,7 +159,7 @@ impl QuorumMember {
         }
         follower.has_fetched = true;
         self.peers.succeed(from);
-        // Every answer shows that the leader works, also one without records.
+        // Even an empty response shows that the leader is alive.
         self.arm_fetch_timer(self.setup.config.quorum_fetch_timeout, cx);
         true
     }
@@ -160,7 +167,7 @@ impl QuorumMember {
     fn append_batches(&mut self, from: ProcessId, item: &FetchedPartition, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if !item.batches.is_empty() {
             let taken = self.log.append_fetched(&item.batches, from, cx)?;
-            // Before the next fetch, which acknowledges these records.
+            // Flush now, because the next fetch acknowledges these records.
             self.log.flush(cx)?;
             match taken {
                 AppendResult::VotersChanged => self.adopt_voters(cx),
@@ -171,12 +178,12 @@ impl QuorumMember {
                 }
             }
         }
-        // The answer may have brought only a part of the committed records.
+        // The response may contain only some of the committed records.
         self.follow_high_watermark(item.high_watermark.min(self.log.end()), cx);
         Ok(())
     }
 
-    /// Adds a part of a snapshot. When it is complete, it replaces the log.
+    /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces the log.
     pub(super) fn handle_snapshot_response(
         &mut self,
         from: ProcessId,
@@ -202,7 +209,7 @@ impl QuorumMember {
                 if *self.log.voters() != before {
                     self.adopt_voters(cx);
                 }
-                // Only committed records are in a snapshot.
+                // A snapshot contains only committed records.
                 self.high_watermark = self.high_watermark.max(id.end);
                 self.news.push(RaftNews::SnapshotLoaded { end: id.end });
             }

@@ -1,15 +1,17 @@
-//! The state of the quorum's leader besides its log: the progress of the replicas, and waiting fetches.
+//! The quorum leader's in-memory state, including replica progress and waiting fetches.
 //!
-//! Invariant: `high_watermark` only advances. All below it is flushed on a majority of the voters, and it is unknown until that
-//! holds for the first record of the leader's own epoch.
+//! The leader tracks the fetch offset of each replica and derives the high watermark from the voters' offsets. If no new records
+//! are available, the leader holds a fetch until the fetch's maximum wait expires. However, the leader responds immediately if the
+//! replica does not know the current high watermark (KIP-1166).
 //!
-//! Source: KIP-595; Kafka's `LeaderState`, `BatchAccumulator`. KIP-1166: a fetch without new records is answered at once if its
-//! sender does not know the present high watermark, and otherwise waits.
+//! Invariant: `high_watermark` never decreases, and a majority of the voters has flushed every record below it. The high watermark
+//! is unknown until a majority has flushed the first record of the leader's own epoch.
 //!
-//! Called by: [`super::leading`], [`super::membership`].
+//! See KIP-595 and Kafka's `LeaderState` and `BatchAccumulator`.
 //!
-//! Kafka differs: the high watermark that a follower knows is kept here per connection; KIP-1166 adds it to the request. The
-//! leader advances after its flush, where in Kafka a single voter advances before.
+//! Kafka differs: KIP-1166 adds the follower's high watermark to the fetch request, whereas the simulated leader tracks that value
+//! per connection. The simulated leader also advances the high watermark only after flushing, whereas a sole voter in Kafka
+//! advances it before flushing.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -23,56 +25,56 @@ use tribunal_model::ids::{Offset, ProcessId, Step, VoterKey};
 use tribunal_model::protocol::FetchPartition;
 use tribunal_model::time::{Instant, Trail};
 
-/// The state of a leader.
+/// The state of a server in the Leader role.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState {
     /// The offset of the epoch's first record.
     pub epoch_start: Offset,
-    /// Records to be written as one batch.
+    /// Buffered records that will be written as one batch.
     pub pending: Vec<Bytes>,
-    /// The progress of every replica that fetched, voters and observers.
+    /// The progress of every voter and observer that has fetched from this leader.
     pub replicas: SortedMap<VoterKey, ReplicaProgress>,
-    /// The end (exclusive) of the committed log; `None` until it is known in this epoch.
+    /// The exclusive end offset of the committed log, or `None` until a record is committed in this epoch.
     pub high_watermark: Option<Offset>,
-    /// The voters that have not yet confirmed this leader.
+    /// The voters that have not yet acknowledged this leader.
     pub unconfirmed: SortedSet<ProcessId>,
-    /// The voters that fetched since a majority last had.
+    /// The voters that have fetched since the check-quorum timer was last reset by a majority.
     pub fetchers: SortedSet<ProcessId>,
     pub parked: SortedMap<FollowerConnection, ParkedMetadataFetch>,
-    /// The high watermark that was last sent to each follower, with the connection.
+    /// The high watermark most recently sent to each follower, and the connection on which it was sent.
     pub sent_high_watermarks: SortedMap<ProcessId, (ConnectionNumber, Option<Offset>)>,
-    /// The voter to be added, while it catches up.
+    /// The replica that will be added as a voter once it catches up.
     pub joining: Option<JoiningVoter>,
-    /// Changes of the voters that are appended but not committed.
+    /// The voter changes that have been appended but not yet committed.
     pub changes: Vec<VoterChange>,
 }
 
-/// An advance of the high watermark.
+/// A notification that the high watermark has advanced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Commit {
-    /// All below is committed.
+    /// The new high watermark. All records below this offset are committed.
     pub end: Offset,
-    /// The event that reports it: on the leader that of the commit, elsewhere that of the message.
+    /// The event that caused the notification: the commit event on the leader, or the message event on other servers.
     pub step: Step,
 }
 
-/// A follower's connection.
+/// Identifies a follower and its connection to the leader.
 pub(super) type FollowerConnection = (ProcessId, ConnectionNumber);
 
-/// The progress of a replica.
+/// The leader's view of a replica's progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ReplicaProgress {
-    /// It has everything below; a voter has it flushed.
+    /// The replica's log end offset. A voter has flushed all records below this offset.
     pub end: Offset,
-    /// The time of its last fetch.
+    /// The time of the replica's last fetch.
     pub fetched_at: Instant,
-    /// The leader's log end offset at that time.
+    /// The leader's log end offset at the time of the replica's last fetch.
     pub leader_end_then: Offset,
-    /// It once had everything that the leader had at the time of its previous fetch.
+    /// Whether the replica has ever reached the log end offset that the leader had at the replica's previous fetch.
     pub is_caught_up: bool,
 }
 
-/// A fetch that waits for new records.
+/// A fetch request that is waiting for new records.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ParkedMetadataFetch {
     pub reply_to: ReplyTo,
@@ -80,7 +82,7 @@ pub(super) struct ParkedMetadataFetch {
     pub max_bytes: u32,
 }
 
-/// A replica to be added as a voter.
+/// A replica that is waiting to be added as a voter.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct JoiningVoter {
     pub voter: VoterKey,
@@ -88,16 +90,16 @@ pub(super) struct JoiningVoter {
     pub trail: Trail,
 }
 
-/// An uncommitted change of the voters.
+/// An uncommitted change to the voter set.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VoterChange {
-    /// It is committed when everything below this offset is.
+    /// The change is committed when the high watermark reaches this offset.
     pub end: Offset,
     pub kind: ChangeKind,
     pub reply_to: ReplyTo,
 }
 
-/// The request that changes the voters.
+/// The type of request that changed the voter set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ChangeKind {
     Add,
@@ -106,7 +108,7 @@ pub(super) enum ChangeKind {
 }
 
 impl LeaderState {
-    /// The leader of a new epoch, which is stored already and starts at `epoch_start`.
+    /// Creates the leader state for a new epoch that starts at `epoch_start`. The epoch must already be persisted.
     pub(super) fn new(epoch_start: Offset, others: SortedSet<ProcessId>) -> Self {
         Self {
             epoch_start,
@@ -122,12 +124,14 @@ impl LeaderState {
         }
     }
 
-    /// Records a fetch at `offset`: the replica has everything below. Returns whether it caught up with this fetch.
+    /// Records a fetch at `offset`, which acknowledges all earlier records. Returns `true` if the replica has just caught up for
+    /// the first time.
     pub(super) fn note_fetch(&mut self, replica: VoterKey, offset: Offset, log_end: Offset, now: Instant) -> bool {
         let fresh = ReplicaProgress { end: Offset::ZERO, fetched_at: now, leader_end_then: log_end, is_caught_up: false };
         let progress = self.replicas.entry(replica).or_insert(fresh);
         let had_caught_up = progress.is_caught_up;
-        // Compared with the leader's end at the previous fetch: under constant appends no replica ever reaches the present end.
+        // Compare against the leader's log end offset at the previous fetch, because under continuous appends no replica ever
+        // reaches the current log end offset.
         progress.is_caught_up |= offset >= progress.leader_end_then;
         progress.end = offset;
         progress.fetched_at = now;
@@ -135,7 +139,7 @@ impl LeaderState {
         progress.is_caught_up && !had_caught_up
     }
 
-    /// Records that a voter follows. Returns whether a majority has done so since the last time.
+    /// Records that `voter` is following this leader. Returns `true` and resets the count once a majority has fetched.
     pub(super) fn note_follower(&mut self, voter: ProcessId, needed: usize) -> bool {
         self.unconfirmed.remove(&voter);
         self.fetchers.insert(voter);
@@ -146,10 +150,10 @@ impl LeaderState {
         is_majority
     }
 
-    /// The high watermark that follows from the voters' progress; `own` is the leader's flushed end.
+    /// Computes the high watermark from the voters' progress. `own` is the end offset that the leader has flushed.
     pub(super) fn committed_end(&self, voters: &VoterSet, me: VoterKey, own: Offset) -> Option<Offset> {
         let of_voter = |voter: VoterKey| match self.replicas.get(&voter) {
-            // If the leader is being removed, it is not among the voters, and its own log does not count (Raft, section 6).
+            // A leader that is being removed is no longer in the voter set, so its own log does not count (Raft, section 6).
             _ if voter == me => own,
             Some(progress) => progress.end,
             None => Offset::ZERO,
@@ -157,7 +161,7 @@ impl LeaderState {
         quorum::committed_end(voters.iter().map(of_voter).collect(), self.epoch_start)
     }
 
-    /// The other voters, the one with the longest log first.
+    /// Returns the other voters in descending order of log end offset.
     pub(super) fn successors(&self, voters: &VoterSet, me: ProcessId) -> Vec<ProcessId> {
         let end = |voter: &VoterKey| self.replicas.get(voter).map(|progress| progress.end).unwrap_or_default();
         let mut others: Vec<VoterKey> = voters.iter().filter(|voter| voter.voter != me).collect();

@@ -1,11 +1,14 @@
-//! Leading the metadata quorum: collecting records, writing them in batches, flushing, advancing the high watermark, and serving
-//! the log and its snapshots.
+//! Replication of the metadata log on the leader.
 //!
-//! A fetch is an acknowledgement: its sender has everything below the fetch offset, and a voter has flushed it.
+//! The leader buffers records for the linger time, writes them as one batch and flushes the batch. Followers pull the batch with
+//! Fetch requests, or download a snapshot if they are too far behind. Each fetch also acts as an acknowledgment: the sender has
+//! every record below the fetch offset, and a voter has also flushed those records. The leader advances the high watermark when a
+//! majority of the voters has acknowledged a record. If a majority stops fetching, the leader resigns (check quorum, KAFKA-15489).
 //!
-//! Invariant: see [`super::leader`]. The first record of an epoch is its LeaderChange.
+//! Invariant: the first record of every epoch is a LeaderChange record. See [`super::leader`] for the invariants of the high
+//! watermark.
 //!
-//! Source: KIP-595, KIP-630, KAFKA-15489 (check quorum). Called by: [`super::member`].
+//! See KIP-595 and KIP-630.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -28,35 +31,35 @@ use tribunal_model::record::BatchBuilder;
 use tribunal_model::record::control::ControlRecord;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// An observer that has not fetched for this time is left out of DescribeQuorum (Kafka's `OBSERVER_SESSION_TIMEOUT_MS`).
+/// DescribeQuorum omits observers that have not fetched within this time (Kafka's `OBSERVER_SESSION_TIMEOUT_MS`).
 const OBSERVER_SESSION: Duration = Duration::from_secs(300);
 
 impl QuorumMember {
-    /// Starts the epoch in the log, with a LeaderChange as its first record.
+    /// Starts the new epoch in the log by appending a LeaderChange record.
     pub(super) fn begin_epoch(&mut self, granted: &SortedSet<ProcessId>, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.log.start_epoch(self.state.epoch, cx)?;
         let number = |voter: ProcessId| i32::from(voter_number(voter).0);
         let voters: Vec<i32> = self.log.voters().voters.iter().map(|key| number(key.voter)).collect();
         let granting_voters = granted.iter().copied().map(number).collect();
-        // Without a record of its own epoch a leader cannot commit those of earlier epochs (Raft, section 5.4.2), and its owner may
-        // have nothing to write for a while (`KafkaRaftClient.onBecomeLeader`).
+        // A leader cannot commit records from earlier epochs until it commits a record from its own epoch (Raft, section 5.4.2).
+        // The controller may have nothing to write for a while, so append a control record (`KafkaRaftClient.onBecomeLeader`).
         let change = ControlRecord::LeaderChange { leader: number(self.me.voter), voters, granting_voters };
         self.log.append_as_leader(&change.batch(cx.wall()), self.state.epoch, cx)?;
         self.after_append(cx)
     }
 
-    /// Collects records. The first one starts the linger time.
+    /// Buffers records for the next batch. The first buffered record starts the linger timer.
     pub(super) fn collect_records(&mut self, records: Vec<Bytes>, cx: &mut Context<'_>) {
-        let RoleState::Leader(leader) = &mut self.role else { panic!("only a leader appends") };
+        let RoleState::Leader(leader) = &mut self.role else { panic!("only the leader can append records") };
         leader.pending.extend(records);
-        // The controller handles many small events in a row: one flush for all of them is enough.
+        // The controller handles many small events in quick succession, and lingering lets them share one flush.
         if !leader.pending.is_empty() && self.timers.due(&RaftTimer::Write).is_none() {
             self.timers.set(RaftTimer::Write, cx.mono().plus(self.setup.config.quorum_append_linger), cx.trail());
         }
     }
 
-    /// Writes the collected records as one batch, and flushes it: only then does this voter have it. If the disk fails, they stay
-    /// collected, so that their offsets are not used again before the process ends.
+    /// Writes the buffered records as one batch and flushes it, after which the batch counts as replicated on this voter. If the
+    /// disk fails, the records stay in the buffer so that their offsets are not reused before the process halts.
     pub(super) fn write_collected(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.timers.cancel(RaftTimer::Write);
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
@@ -73,25 +76,26 @@ impl QuorumMember {
         self.after_append(cx)
     }
 
-    /// Answers waiting fetches with the new records. If these are committed already, the fetches wait until the owner of the log
-    /// has published the commit.
+    /// Sends newly appended records to waiting fetches. If the records are already committed, the fetches keep waiting until the
+    /// controller has published the commit.
     pub(super) fn after_append(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if self.advance_committed_end(cx)? { Ok(()) } else { self.release_fetches(cx.latest(), cx) }
     }
 
-    /// The one place where the leader advances the high watermark of the metadata log. Returns whether it moved.
+    /// Advances the high watermark of the metadata log if possible, and returns whether it moved. The leader advances the high
+    /// watermark only in this function.
     ///
     /// Tests: `tests/machines/golden/raft/figure_eight.script`.
     pub(super) fn advance_committed_end(&mut self, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let own = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
         let Some(end) = leader.committed_end(&self.log.voters().voters, self.me, own) else { return Ok(false) };
-        // A change of the voters, or a voter that lost its disk, can lower the end that a majority has. What was reported as
-        // committed stays committed (`LeaderState.maybeUpdateHighWatermark`).
+        // The offset replicated to a majority can decrease if the voter set changes or a voter loses its disk. Records that were
+        // reported as committed must stay committed (`LeaderState.maybeUpdateHighWatermark`).
         if end <= leader.high_watermark.unwrap_or(self.high_watermark) {
             return Ok(false);
         }
-        assert!(end <= own, "no replica has more than the leader");
+        assert!(end <= own, "the high watermark must not exceed the leader's log end offset");
         leader.high_watermark = Some(end);
         self.high_watermark = end;
         let step = cx.emit(RaftFact::MetadataCommitted { end, epoch: self.state.epoch });
@@ -104,15 +108,15 @@ impl QuorumMember {
         self.become_resigned(ResignReason::Shutdown, cx)
     }
 
-    /// Restarts the check quorum timer: a majority that does not fetch may have another leader (KAFKA-15489).
+    /// Restarts the check-quorum timer. If a majority stops fetching, those voters may have elected another leader (KAFKA-15489).
     pub(super) fn arm_check_quorum(&mut self, cx: &mut Context<'_>) {
         let voters = &self.log.voters().voters;
-        // A single voter needs no follower (KAFKA-16144); a leader that is being removed does not count for the majority
+        // A sole voter needs no followers (KAFKA-16144). A leader that is being removed does not count toward the majority
         // (KAFKA-16531).
         let is_needed = quorum::followers_needed(voters.len(), voters.contains(self.me)) > 0;
         if self.setup.variants.check_quorum.is_on() && is_needed {
             let fetch_timeout = self.setup.config.quorum_fetch_timeout.0;
-            // Half as long again as the followers' own timeout, to tolerate delays of network and disk (`LeaderState`).
+            // Use 1.5 times the followers' fetch timeout to tolerate network and disk delays (`LeaderState`).
             let span = Duration(fetch_timeout.saturating_add(fetch_timeout / 2));
             self.timers.set(RaftTimer::CheckQuorum, cx.mono().plus(span), cx.trail());
         } else {
@@ -120,14 +124,14 @@ impl QuorumMember {
         }
     }
 
-    /// No majority fetched in time: resigns.
+    /// Resigns because a majority of the voters did not fetch in time.
     ///
     /// Tests: `tests/machines/golden/raft/a_leader_without_a_majority_resigns.script`.
     pub(super) fn check_quorum(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.become_resigned(ResignReason::CheckQuorum, cx)
     }
 
-    /// Answers the waiting requests of a leader that has stopped leading.
+    /// Fails all waiting requests after this server has lost leadership.
     pub(super) fn answer_waiting(&mut self, leader: LeaderState, cx: &mut Context<'_>) {
         let hint = self.leader_hint();
         for fetch in leader.parked.into_values() {
@@ -137,7 +141,7 @@ impl QuorumMember {
         Self::refuse_voter_changes(leader.joining, leader.changes, cx);
     }
 
-    /// Answers a fetch, or lets it wait for news.
+    /// Responds to a fetch, or parks it until there are new records or a new high watermark.
     pub(super) fn handle_fetch(
         &mut self,
         from: ProcessId,
@@ -149,7 +153,7 @@ impl QuorumMember {
             cx.reply(reply_to, FetchResponse { error: Some(ErrorCode::InvalidRequest), partitions: Vec::new() }.into());
             return Ok(());
         };
-        // First: the fetch offset of a log that diverges acknowledges nothing.
+        // Validate the fetch first, because the fetch offset of a diverged log is not a valid acknowledgment.
         if let Some(refusal) = self.refuse_fetch(item) {
             cx.reply(reply_to, FetchResponse { error: None, partitions: vec![refusal] }.into());
             return Ok(());
@@ -157,13 +161,13 @@ impl QuorumMember {
         if let Some(replica) = request.replica {
             let key = VoterKey { voter: replica.broker.process(), directory: replica.directory };
             if self.note_fetch(key, item.fetch_offset, cx)? && !matches!(self.role, RoleState::Leader(_)) {
-                return Ok(()); // with this fetch its own removal was committed
+                return Ok(()); // This fetch committed the leader's own removal.
             }
         }
         let follower = (from, reply_to.connection);
         let fetch = ParkedMetadataFetch { reply_to, item: *item, max_bytes: request.max_bytes };
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
-        // The owner publishes a commit, with its events and answers, before an observer can learn of it.
+        // The controller must publish a commit, including its events and responses, before any observer learns of the commit.
         let must_publish_first = self.news.iter().any(|news| matches!(news, RaftNews::Committed(_)));
         let has_news = has_news_for(leader, follower, item, self.log.end());
         if (has_news && !must_publish_first) || request.max_wait.0 == 0 {
@@ -176,23 +180,25 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// A fetch acknowledges everything below it. Returns whether the high watermark moved.
+    /// Records a fetch as an acknowledgment of all records below `offset`. Returns whether the high watermark moved.
     fn note_fetch(&mut self, replica: VoterKey, offset: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let end = self.log.end();
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
         let has_caught_up = leader.note_fetch(replica, offset, end, cx.mono());
         self.note_follower(replica, cx);
-        // In this order: once its record is appended, the new voter counts for the majority.
+        // Add the new voter before advancing the high watermark, because the voter counts toward the majority as soon as its record
+        // is appended.
         if has_caught_up {
             self.admit(replica, cx)?;
         }
         self.advance_committed_end(cx)
     }
 
-    /// Records that a voter follows.
+    /// Counts a fetch from `replica` toward the check-quorum majority.
     fn note_follower(&mut self, replica: VoterKey, cx: &mut Context<'_>) {
         let voters = &self.log.voters().voters;
-        // A server with the id of a voter but another directory does not have that voter's log: it is an observer (KIP-853).
+        // A server with a voter's node ID but a different directory ID does not have that voter's log, so it is treated as an
+        // observer (KIP-853).
         if !voters.contains(replica) {
             return;
         }
@@ -203,7 +209,7 @@ impl QuorumMember {
         }
     }
 
-    /// Answers the waiting fetches for which there is news.
+    /// Responds to each waiting fetch for which there are new records or a new high watermark.
     pub(super) fn release_fetches(&mut self, because: Step, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let end = self.log.end();
         let RoleState::Leader(leader) = &self.role else { return Ok(()) };
@@ -220,7 +226,7 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Answers a fetch that has waited long enough.
+    /// Responds to a parked fetch whose maximum wait has expired.
     pub(super) fn answer_parked(&mut self, follower: FollowerConnection, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let Some(fetch) = self.unpark(follower) else { return Ok(()) };
         let response = self.answer(follower, fetch, cx)?;
@@ -239,11 +245,11 @@ impl QuorumMember {
         }
     }
 
-    /// The error for a request that only the leader of this epoch can answer.
+    /// Returns an error code unless this server is the leader and `epoch`, if given, is the current epoch.
     pub(super) fn check_leading(&self, epoch: Option<LeaderEpoch>) -> Option<ErrorCode> {
         match epoch {
             Some(epoch) if epoch < self.state.epoch => Some(ErrorCode::FencedLeaderEpoch),
-            // The sender knows a newer epoch than this server, which will learn of it as well: the sender retries.
+            // The sender knows of a newer epoch. This server will soon learn of that epoch too, so the sender should retry.
             Some(epoch) if epoch > self.state.epoch => Some(ErrorCode::UnknownLeaderEpoch),
             Some(_) | None => (!matches!(self.role, RoleState::Leader(_))).then_some(ErrorCode::NotLeaderOrFollower),
         }
@@ -253,8 +259,8 @@ impl QuorumMember {
         self.leader().map(|leader| LeaderIdAndEpoch { leader: voter_number(leader), epoch: self.state.epoch })
     }
 
-    /// Rejects a fetch of another partition or epoch, one to a server that does not lead, and one from a log that diverges from
-    /// this one.
+    /// Rejects a fetch if it has the wrong partition or epoch, if this server is not the leader, or if the sender's log has
+    /// diverged.
     fn refuse_fetch(&self, item: &FetchPartition) -> Option<FetchedPartition> {
         if item.partition != TopicPartition::METADATA {
             return Some(FetchedPartition::refused(item.partition, ErrorCode::UnknownTopicOrPartition, None));
@@ -264,7 +270,7 @@ impl QuorumMember {
         }
         match self.log.validate(item.fetch_offset, item.last_fetched_epoch) {
             OffsetValidation::Valid => None,
-            // Not an error: the follower truncates its log to this point, and fetches again (KIP-595).
+            // Divergence is not an error. The follower truncates its log to the given offset and fetches again (KIP-595).
             OffsetValidation::Diverging(part) => Some(FetchedPartition { diverging_epoch: Some(part), ..self.empty_answer() }),
             OffsetValidation::Snapshot(id) => Some(FetchedPartition { snapshot: Some(id), ..self.empty_answer() }),
         }
@@ -276,7 +282,7 @@ impl QuorumMember {
         fetch: ParkedMetadataFetch,
         cx: &mut Context<'_>,
     ) -> Result<FetchResponse, StorageError> {
-        // While the fetch waited, its offset may have moved into a snapshot.
+        // A snapshot may have replaced the requested records while the fetch was waiting.
         if let Some(refusal) = self.refuse_fetch(&fetch.item) {
             return Ok(FetchResponse { error: None, partitions: vec![refusal] });
         }
@@ -286,7 +292,7 @@ impl QuorumMember {
             Vec::new()
         };
         if let RoleState::Leader(leader) = &mut self.role {
-            // With the connection: if that is lost, the follower may not have received this answer.
+            // Remember the connection too, because the follower may never receive this response if the connection is lost.
             leader.sent_high_watermarks.insert(replica, (connection, leader.high_watermark));
         }
         Ok(FetchResponse { error: None, partitions: vec![FetchedPartition { batches, ..self.empty_answer() }] })
@@ -315,7 +321,7 @@ impl QuorumMember {
         }
     }
 
-    /// Serves a part of a snapshot. Fetching it counts as following, like fetching records.
+    /// Serves a chunk of a snapshot. A snapshot fetch counts toward check quorum, just like a regular fetch.
     pub(super) fn handle_fetch_snapshot(
         &mut self,
         from: ProcessId,
@@ -335,8 +341,8 @@ impl QuorumMember {
             Some(_) => Bytes::new(),
             None => cx.read(file, position, u64::from(max_bytes).min(size - position))?,
         };
-        // A large snapshot takes many requests, in which time this voter fetches no records. Without this the leader would resign
-        // for lack of followers (KAFKA-15489).
+        // A voter fetches no records while it downloads a large snapshot. If snapshot fetches did not count, the leader could fail
+        // the quorum check and resign (KAFKA-15489).
         if error.is_none()
             && let Some(key) = self.log.voters().voters.get(from)
         {
@@ -347,7 +353,6 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Answers DescribeQuorum.
     pub(super) fn handle_describe_quorum(&mut self, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let (epoch, leader, error) = (self.state.epoch, self.leader(), self.check_leading(None));
         let replicas = self.describe_replicas(cx);

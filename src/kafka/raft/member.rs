@@ -1,9 +1,11 @@
-//! The state that a server of the quorum has in every role, and the one place where its role changes.
+//! The state shared by all quorum roles, and the transitions between roles.
 //!
-//! Invariant: only `enter` changes the role and the quorum state. It writes the state first, if it changed, and then reports the
-//! change. The state's epoch never decreases.
+//! A server is always in one of the roles listed in [`super::node`]. Each transition persists the epoch, leader and vote, discards
+//! the requests and timers of the old role, and starts the timers of the new role. This module corresponds to Kafka's `QuorumState`
+//! and `KafkaRaftClient`.
 //!
-//! Called by: [`super::node`]. Source: Kafka's `QuorumState`, `KafkaRaftClient`.
+//! Invariant: only `enter` changes the role and the quorum state. If the state has changed, `enter` writes it to disk before
+//! emitting an event. The epoch never decreases.
 
 use std::mem;
 use std::sync::Arc;
@@ -25,17 +27,17 @@ use tribunal_model::event::{QuorumRole, RaftFact, ResignReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 use tribunal_model::time::{Duration, Timers};
 
-/// A started server of the quorum.
+/// A running server in the metadata quorum.
 #[derive(Clone, Debug)]
 pub(super) struct QuorumMember {
     pub setup: Arc<RaftSetup>,
-    /// Its own id, with its directory id if voters are identified by it.
+    /// This server's node ID, plus its directory ID if voters are identified by directory.
     pub me: VoterKey,
-    /// The quorum state, as on disk.
+    /// The quorum state, which matches the copy on disk.
     pub state: QuorumState,
     pub role: RoleState,
     pub log: MetadataLog,
-    /// The end (exclusive) of the committed log, as far as it knows; kept over all changes of role.
+    /// The exclusive end offset of the records that this server knows to be committed. The value survives role changes.
     pub high_watermark: Offset,
     pub peers: QuorumPeers,
     pub timers: Timers<RaftTimer>,
@@ -43,73 +45,74 @@ pub(super) struct QuorumMember {
     pub is_snapshot_due: bool,
 }
 
-/// The role of a server in the quorum, with its state.
+/// A server's role in the quorum, together with the state specific to that role.
 #[derive(Clone, Debug)]
 pub(super) enum RoleState {
     Unattached(UnattachedState),
-    /// It requests pre-votes (KIP-996).
+    /// The server is requesting pre-votes (KIP-996).
     Prospective(Ballot),
-    /// It requests votes.
+    /// The server is requesting votes.
     Candidate(Ballot),
     Leader(Box<LeaderState>),
     Follower(FollowerState),
-    /// It has resigned as the leader.
+    /// The server has resigned as leader.
     Resigned(ResignedState),
 }
 
-/// The state of a server without a leader. An observer asks one voter after another.
+/// The state of a server that knows no leader. An observer in this state queries each voter in turn.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct UnattachedState {
     pub next_voter: usize,
 }
 
-/// The votes, or pre-votes, so far.
+/// The votes or pre-votes received so far.
 #[derive(Clone, Debug)]
 pub(super) struct Ballot {
     pub granted: SortedSet<ProcessId>,
     pub refused: SortedSet<ProcessId>,
 }
 
-/// The state of a follower; the leader is in the quorum state.
+/// The state of a follower. The leader's ID is also stored in the quorum state.
 #[derive(Clone, Debug)]
 pub(super) struct FollowerState {
     pub leader: ProcessId,
-    /// The leader has answered a fetch in this epoch, and has not resigned since: then this follower does not help to replace it.
+    /// Whether the leader has responded to a fetch in this epoch and has not since resigned. While this flag is set, the follower
+    /// rejects pre-votes.
     pub has_fetched: bool,
     pub download: Option<SnapshotDownload>,
-    /// The next voter for an observer that cannot reach the leader.
+    /// The index of the next voter that an observer tries when it cannot reach the leader.
     pub next_voter: usize,
 }
 
-/// The state of a leader that has resigned, until there is another.
+/// The state of a former leader between its resignation and the next election.
 #[derive(Clone, Debug)]
 pub(super) struct ResignedState {
-    /// The preferred successors, the one with the longest log first.
+    /// The preferred successors, in descending order of log end offset.
     pub successors: Vec<ProcessId>,
-    /// The voters that have not confirmed EndQuorumEpoch.
+    /// The voters that have not yet acknowledged the EndQuorumEpoch request.
     pub unconfirmed: SortedSet<ProcessId>,
 }
 
-/// The timers of a server of the quorum.
+/// The timers of a quorum server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum RaftTimer {
     /// The election timeout.
     Election,
-    /// The fetch timeout: the leader has not answered.
+    /// Fires when the leader has not responded within the fetch timeout.
     Fetch,
-    /// No majority has fetched from this leader.
+    /// Fires when a majority of the voters has not fetched from this leader in time.
     CheckQuorum,
-    /// The linger time of collected records.
+    /// Fires when the linger time of the buffered records expires.
     Write,
-    /// The wait of a fetch.
+    /// Fires when the maximum wait of a parked fetch expires.
     Parked(FollowerConnection),
-    /// The timeout of a change of the voters.
+    /// Fires when a voter change times out.
     VoterChange,
-    /// The snapshot interval.
+    /// Fires when the snapshot interval elapses.
     Snapshot,
-    /// The timeout of a request to a peer.
+    /// Fires when a request to a peer times out.
     Answer(ProcessId),
-    /// The back-off of a peer.
+    /// Fires when the retry backoff for a peer expires.
     Retry(ProcessId),
 }
 
@@ -127,14 +130,14 @@ impl RoleState {
 }
 
 impl Ballot {
-    /// Its own vote is the first.
+    /// Creates a ballot that contains only this server's own vote.
     fn of(me: ProcessId) -> Self {
         Self { granted: SortedSet::from([me]), refused: SortedSet::new() }
     }
 }
 
 impl QuorumMember {
-    /// Reads log and quorum state from disk. Errors: those of the disk.
+    /// Reads the log and the quorum state from disk. Returns an error if the disk fails.
     pub(super) fn open(setup: Arc<RaftSetup>, cx: &mut Context<'_>) -> Result<Self, StorageError> {
         let by_directory = setup.variants.voter_uuid.is_on();
         let directory = directory_id(setup.variants.folder_sync, cx)?;
@@ -142,10 +145,10 @@ impl QuorumMember {
         let mut state = QuorumState::read(cx)?;
         let initial = VoterSet::initial(&setup.voters, by_directory);
         let mut log = MetadataLog::open(initial, &setup.config, setup.variants.folder_sync, cx)?;
-        log.flush(cx)?; // unflushed records of the life before must be on disk before others learn of them
+        log.flush(cx)?; // Persist unflushed records from the previous incarnation before other servers see them.
         let last_epoch = log.log_length().0.unwrap_or_default();
-        // The file with the quorum state was lost, or is older than the log. The log's last epoch has had its leader, so a vote in
-        // it changes nothing (`QuorumState.initialize`).
+        // The quorum state file was lost or is older than the log. The log's last epoch has already had a leader, so a vote in that
+        // epoch has no effect (`QuorumState.initialize`).
         if state.epoch < last_epoch {
             state = QuorumState { epoch: last_epoch, leader: None, voted_for: None };
         }
@@ -164,7 +167,7 @@ impl QuorumMember {
         })
     }
 
-    /// Starts in the role that follows from the stored state.
+    /// Enters the initial role, which is determined by the persisted state.
     pub(super) fn begin(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         cx.emit(RaftFact::VotersChanged { voters: Arc::new(self.log.voters().facts()) });
         if let Some(newest) = self.log.newest_snapshot() {
@@ -172,14 +175,14 @@ impl QuorumMember {
         }
         self.arm_snapshot_timer(cx);
         let QuorumState { epoch, leader, voted_for } = self.state;
-        // No other server could lead or ask for its vote, so it need not wait.
+        // A sole voter need not wait, because no other server can be the leader or request its vote.
         if self.is_voter() && self.log.voters().voters.len() == 1 {
             return self.start_election(cx);
         }
         match leader {
-            // It led this epoch when it stopped. As resigned it neither votes for another leader of the epoch nor appends in it: if
-            // unflushed records were lost, an offset and epoch would otherwise name two different records
-            // (`QuorumState.initialize`).
+            // This server was the leader of the current epoch when it stopped. Starting as Resigned prevents it from voting or
+            // appending in that epoch. Otherwise, if unflushed records were lost, the same offset and epoch could identify two
+            // different records (`QuorumState.initialize`).
             Some(leader) if leader == self.me.voter && self.is_voter() => {
                 self.enter(
                     RoleState::Resigned(ResignedState { successors: Vec::new(), unconfirmed: self.other_voters() }),
@@ -190,7 +193,7 @@ impl QuorumMember {
                 Ok(())
             }
             Some(leader) if leader != self.me.voter => self.become_follower(epoch, leader, cx),
-            // It continues its election: voters that had voted for it grant the vote again.
+            // Resume the interrupted election. Voters that already voted for this server will grant their votes again.
             Some(_) | None if voted_for == Some(self.me) && self.is_voter() => {
                 self.enter(RoleState::Candidate(Ballot::of(self.me.voter)), self.state, cx)?;
                 self.arm_election_timer(cx);
@@ -200,7 +203,7 @@ impl QuorumMember {
         }
     }
 
-    /// Whether it is a voter, according to its own copy of the log.
+    /// Returns whether this server is a voter according to its local log.
     pub(super) fn is_voter(&self) -> bool {
         self.log.voters().voters.contains(self.me)
     }
@@ -209,10 +212,11 @@ impl QuorumMember {
         self.log.voters().voters.iter().map(|key| key.voter).filter(|voter| *voter != self.me.voter).collect()
     }
 
-    /// The leader of the present epoch, as far as it knows.
+    /// Returns the leader of the current epoch, if known.
     pub(super) fn leader(&self) -> Option<ProcessId> {
         match self.role {
-            // The quorum state still names this server, but it accepts no records: clients must not be sent to it.
+            // The quorum state still lists this server as the leader, but clients must not be directed to a server that no longer
+            // accepts records.
             RoleState::Resigned(_) => None,
             RoleState::Unattached(_)
             | RoleState::Prospective(_)
@@ -222,7 +226,7 @@ impl QuorumMember {
         }
     }
 
-    /// The offset of the next appended record.
+    /// Returns the offset that the next appended record will receive.
     pub(super) fn next_offset(&self) -> Offset {
         match &self.role {
             RoleState::Leader(leader) => self.log.end().plus(leader.pending.len() as u64),
@@ -234,16 +238,16 @@ impl QuorumMember {
         }
     }
 
-    /// The one place where role and state change: the state is written, then applied, then reported.
+    /// Persists the new state, applies it and emits an event, in that order. Every role change goes through this function.
     fn enter(&mut self, role: RoleState, state: QuorumState, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(state.epoch >= self.state.epoch, "the quorum epoch never falls");
+        assert!(state.epoch >= self.state.epoch, "the quorum epoch must not decrease");
         if state != self.state {
             state.write(self.setup.variants.folder_sync, cx)?;
         }
         let before = (self.role.kind(), self.state.epoch, self.leader());
         let old_epoch = mem::replace(&mut self.state, state).epoch;
         let old_role = mem::replace(&mut self.role, role);
-        // An answer to the old role must not count in the new one, such as a granted pre-vote as a vote.
+        // Responses to requests from the old role must be ignored. For example, a granted pre-vote must not count as a vote.
         self.peers.forget_requests();
         self.timers = Timers::default();
         self.arm_snapshot_timer(cx);
@@ -251,7 +255,8 @@ impl QuorumMember {
         if now != before {
             cx.emit(RaftFact::QuorumRoleChanged { role: now.0, epoch: now.1, leader: now.2 });
         }
-        // Waiting fetches are answered at once, so that their senders look for the next leader without a timeout (KAFKA-10677).
+        // Respond to waiting fetches immediately, so that the followers can look for the next leader without waiting for a timeout
+        // (KAFKA-10677).
         if let RoleState::Leader(leader) = old_role {
             self.news.push(RaftNews::StoppedLeading { epoch: old_epoch });
             self.answer_waiting(*leader, cx);
@@ -259,10 +264,10 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Becomes a server without a leader. The rest of a running election timeout is kept.
+    /// Transitions to Unattached. A running election timer keeps its deadline when the epoch increases.
     pub(super) fn become_unattached(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        // A higher epoch does not restart the timeout. Otherwise a candidate whose log is behind, which cannot win, would keep the
-        // others from starting an election by raising the epoch again and again (`QuorumState.transitionToUnattached`).
+        // A higher epoch does not reset the election timeout. Otherwise, a candidate with a stale log could keep incrementing the
+        // epoch and prevent the other voters from ever starting an election (`QuorumState.transitionToUnattached`).
         let left = self.timers.due(&RaftTimer::Election).filter(|_| epoch > self.state.epoch);
         let same = QuorumState { leader: None, ..self.state };
         let state = if epoch > self.state.epoch { QuorumState { epoch, leader: None, voted_for: None } } else { same };
@@ -280,8 +285,8 @@ impl QuorumMember {
         leader: ProcessId,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        assert!(leader != self.me.voter, "a server does not follow itself");
-        // Within the epoch the vote is kept: if this server loses the leader, it must not vote a second time.
+        assert!(leader != self.me.voter, "a server cannot follow itself");
+        // Keep the vote if the epoch is unchanged, so that this server cannot vote twice after losing the leader.
         let voted_for = self.state.voted_for.filter(|_| epoch == self.state.epoch);
         let role = FollowerState { leader, has_fetched: false, download: None, next_voter: 0 };
         self.enter(RoleState::Follower(role), QuorumState { epoch, leader: Some(leader), voted_for }, cx)?;
@@ -289,22 +294,22 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Starts an election: requests pre-votes, or votes at once with `prevote = off`.
+    /// Starts an election by requesting pre-votes. With `prevote = off`, the server requests real votes immediately.
     pub(super) fn start_election(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(self.is_voter(), "an observer is no candidate");
+        assert!(self.is_voter(), "only a voter can start an election");
         if self.setup.variants.prevote.is_on() { self.become_prospective(cx) } else { self.become_candidate(cx) }
     }
 
     fn become_prospective(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        // The epoch does not rise yet. Otherwise a server that was cut off would return with a higher epoch, and depose a leader
-        // that works (KIP-996).
+        // Do not increment the epoch yet. Otherwise, a partitioned server would rejoin with a higher epoch and force a healthy
+        // leader to step down (KIP-996).
         self.enter(RoleState::Prospective(Ballot::of(self.me.voter)), self.state, cx)?;
         self.arm_election_timer(cx);
-        // The only voter has its majority already.
+        // A sole voter already has a majority.
         self.count_votes(cx)
     }
 
-    /// Becomes a candidate: votes for itself in a new epoch.
+    /// Transitions to Candidate, which increments the epoch and casts this server's vote for itself.
     pub(super) fn become_candidate(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let epoch = self.state.epoch.next();
         let state = QuorumState { epoch, leader: None, voted_for: Some(self.me) };
@@ -314,16 +319,16 @@ impl QuorumMember {
         self.count_votes(cx)
     }
 
-    /// Becomes the leader, and starts the epoch in the log.
+    /// Transitions to Leader and starts the new epoch in the log.
     pub(super) fn become_leader(&mut self, granted: &SortedSet<ProcessId>, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(matches!(self.role, RoleState::Candidate(_)), "only a candidate is elected");
+        assert!(matches!(self.role, RoleState::Candidate(_)), "only a candidate can become the leader");
         let epoch = self.state.epoch;
         let leader = LeaderState::new(self.log.end(), self.other_voters());
         let state = QuorumState { leader: Some(self.me.voter), ..self.state };
         self.enter(RoleState::Leader(Box::new(leader)), state, cx)?;
         cx.emit(RaftFact::QuorumLeaderElected { epoch });
-        // Before the epoch begins in the log: a single voter commits that record at once, and the owner has to learn of both in
-        // order.
+        // Queue this notification before appending the epoch's first record. A sole voter commits that record immediately, and the
+        // controller must see the election before the commit.
         self.news.push(RaftNews::BecameLeader { epoch, epoch_start: self.log.end() });
         self.arm_check_quorum(cx);
         self.begin_epoch(granted, cx)
@@ -331,23 +336,24 @@ impl QuorumMember {
 
     pub(super) fn become_resigned(&mut self, why: ResignReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let RoleState::Leader(leader) = &self.role else { return Ok(()) };
-        // The one with the longest log starts the next election first, because every voter can grant it the vote (KIP-595).
+        // The voter with the longest log starts the next election first, because every other voter can vote for it (KIP-595).
         let successors = leader.successors(&self.log.voters().voters, self.me.voter);
         cx.emit(RaftFact::QuorumLeaderResigned { epoch: self.state.epoch, why });
-        // Nothing new is stored: after a restart a former leader is resigned anyway (`QuorumState.transitionToResigned`).
+        // The resignation is not persisted, because a former leader always restarts as Resigned
+        // (`QuorumState.transitionToResigned`).
         self.enter(RoleState::Resigned(ResignedState { successors, unconfirmed: self.other_voters() }), self.state, cx)?;
         self.arm_election_timer(cx);
         Ok(())
     }
 
-    /// Learns of an epoch, and perhaps of its leader. Returns whether the role changed.
+    /// Applies an epoch and optional leader reported by another server. Returns whether the role changed.
     pub(super) fn learn(
         &mut self,
         epoch: LeaderEpoch,
         leader: Option<ProcessId>,
         cx: &mut Context<'_>,
     ) -> Result<bool, StorageError> {
-        // Another server may still name this one as the leader after it has resigned.
+        // Another server may still report this server as the leader after it has resigned.
         let leader = leader.filter(|leader| *leader != self.me.voter);
         match leader {
             Some(leader) if epoch > self.state.epoch => self.become_follower(epoch, leader, cx)?,
@@ -358,11 +364,11 @@ impl QuorumMember {
         Ok(true)
     }
 
-    /// Starts the election timeout: the configured time, and a random part of as much again. Without random choices the first
-    /// voter's is the shortest.
+    /// Starts the election timer with a random duration between one and two times the configured timeout. When randomness is off,
+    /// the first voter gets the shortest timeout.
     pub(super) fn arm_election_timer(&mut self, cx: &mut Context<'_>) {
-        // An observer starts no election. But a leader that was removed from the voters needs the timeout to leave the role
-        // Resigned.
+        // Observers never start elections. However, a leader that was removed from the voter set needs the timeout to leave the
+        // Resigned role.
         if !self.is_voter() && !matches!(self.role, RoleState::Resigned(_)) {
             return;
         }
@@ -370,13 +376,13 @@ impl QuorumMember {
         let voters = &self.log.voters().voters;
         let rank = voters.iter().take_while(|key| key.voter != self.me.voter).count() as u64;
         let quiet = low + low * rank / (voters.len() as u64 + 1);
-        // Random, so that the voters do not start elections at the same time and split the votes (Raft, section 5.2).
+        // Randomize the timeout so that the voters do not start elections simultaneously and split the vote (Raft, section 5.2).
         let odds = Odds::Range { low, high: (low * 2).saturating_sub(1).max(low), quiet };
         let wait = cx.choose(ChoiceKind::QuorumJitter, Subject::of(self.me.voter), odds);
         self.timers.set(RaftTimer::Election, cx.mono().plus(Duration(wait)), cx.trail());
     }
 
-    /// Starts the fetch timeout.
+    /// Starts or restarts the fetch timer.
     pub(super) fn arm_fetch_timer(&mut self, span: Duration, cx: &mut Context<'_>) {
         self.timers.set(RaftTimer::Fetch, cx.mono().plus(span), cx.trail());
     }
@@ -388,7 +394,7 @@ impl QuorumMember {
         }
     }
 
-    /// The set of voters has changed.
+    /// Handles a change to the voter set.
     pub(super) fn adopt_voters(&mut self, cx: &mut Context<'_>) {
         cx.emit(RaftFact::VotersChanged { voters: Arc::new(self.log.voters().facts()) });
         // An observer that has just become a voter must be able to start an election.
@@ -397,7 +403,7 @@ impl QuorumMember {
         }
     }
 
-    /// Applies the high watermark that the leader sent.
+    /// Applies the high watermark received from the leader.
     pub(super) fn follow_high_watermark(&mut self, end: Offset, cx: &mut Context<'_>) {
         if end > self.high_watermark {
             self.high_watermark = end;
@@ -408,12 +414,13 @@ impl QuorumMember {
     pub(super) fn wants_snapshot(&self) -> bool {
         let covered = self.log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         let is_large = self.log.new_bytes() >= self.setup.config.snapshot_record_bytes;
-        // By size, so that a restart has little to read (KIP-630); by time, so that a quiet cluster has one as well (KIP-876).
+        // The size threshold limits how much log a restart must replay (KIP-630). The time threshold ensures that an idle cluster
+        // also gets snapshots (KIP-876).
         self.high_watermark > covered && (is_large || self.is_snapshot_due)
     }
 
     pub(super) fn write_snapshot(&mut self, end: Offset, records: Vec<Bytes>, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(end <= self.high_watermark, "a snapshot has committed records only");
+        assert!(end <= self.high_watermark, "a snapshot must contain only committed records");
         self.is_snapshot_due = false;
         self.timers.cancel(RaftTimer::Snapshot);
         self.arm_snapshot_timer(cx);

@@ -1,30 +1,29 @@
-//! Adding, removing and updating voters, one at a time (KIP-853).
+//! Adds, removes and updates voters, one at a time (KIP-853).
 //!
-//! A change is a record in the log. It is in force from the moment it is appended, on the leader and elsewhere, and is answered
-//! when it is committed. Only UpdateRaftVoter is answered at once, because the next fetch of its sender may be what commits it
-//! (KAFKA-16534). A new voter first follows as an observer, and is added when it has caught up.
+//! Each change to the voter set is a record in the metadata log. The change takes effect on a server as soon as that server appends
+//! the record, but the leader responds to the request only when the record is committed. UpdateRaftVoter is the exception: the
+//! leader responds immediately, because the sender's next fetch may be needed to commit the record (KAFKA-16534). A new voter first
+//! replicates the log as an observer and is added once it has caught up.
 //!
-//! Invariant (with `reconfig-guard = on`): a change is appended only if a record of the leader's own epoch is committed and no
-//! other change is uncommitted, so that the majorities before and after it have a voter in common. Without the guard neither is
-//! required, as in Raft's first description of single-server changes.
+//! Invariant (with `reconfig-guard = on`): the leader appends a change only after it has committed a record in its own epoch and
+//! all earlier changes are committed. This rule ensures that any old majority overlaps any new majority. With the guard off,
+//! neither condition is enforced, as in Raft's original description of single-server changes.
 //!
-//! As in Kafka, the leader should not be removed if there are only two voters. If it fails when only its own log has the record,
-//! it is no voter any more according to its log, and the other cannot win without its vote (Raft allows it to be elected even
-//! so).
+//! As in Kafka, the leader should not be removed from a quorum of only two voters. If the leader fails before the removal is
+//! replicated, its own log says that it is no longer a voter, and the other voter cannot win an election without its vote. Raft
+//! itself would still allow the removed leader to be elected.
 //!
-//! Source: KIP-853; Ongaro's note of 2015 on the rule about the leader's own epoch; Kafka's `AddVoterHandler`,
-//! `RemoveVoterHandler`, `UpdateVoterHandler`.
+//! See KIP-853, Ongaro's 2015 note on committing a record in the leader's own epoch, and Kafka's `AddVoterHandler`,
+//! `RemoveVoterHandler` and `UpdateVoterHandler`.
 //!
-//! Called by: [`super::member`].
+//! Kafka differs: Kafka immediately returns REQUEST_TIMED_OUT if the new voter has not caught up. The simulated leader follows the
+//! KIP and waits for up to `controller.quorum.request.timeout.ms`. Kafka also asks the new voter for its supported versions, but
+//! the simulator has only one version.
 //!
-//! Kafka differs: it rejects a new voter that has not caught up with REQUEST_TIMED_OUT at once; here, as in the KIP, the leader
-//! waits for it, up to `controller.quorum.request.timeout.ms`. It asks the new voter for its supported versions; here there is
-//! only one.
-//!
-//! Not modelled: a voter that sends UpdateRaftVoter by itself. In Kafka it does so while the set's entry for it lacks its
-//! listeners or its supported `kraft.version`, at most every third fetch timeout. An entry here has a voter's id and directory,
-//! which are right from the first set on. `kraft.version` is no feature that an operator can raise: the variant `voter-uuid`
-//! replaces it, for the whole life of a cluster.
+//! Simulated voters never send UpdateRaftVoter automatically. A Kafka voter sends that request, at most once every three fetch
+//! timeouts, while its entry in the voter set lacks its listeners or its supported `kraft.version`. A simulated entry contains only
+//! the node ID and directory ID, which are correct from the start. An operator cannot upgrade `kraft.version` in the simulator. The
+//! `voter-uuid` variant takes its place and is fixed for the lifetime of the cluster.
 
 use super::leader::{ChangeKind, JoiningVoter, VoterChange};
 use super::member::{QuorumMember, RaftTimer, RoleState};
@@ -40,15 +39,16 @@ use tribunal_model::protocol::{
 use tribunal_model::time::Trail;
 
 impl QuorumMember {
-    /// Errors: NOT_LEADER_OR_FOLLOWER; DUPLICATE_VOTER; REQUEST_TIMED_OUT while another change is in progress, or if the new
-    /// voter does not catch up.
+    /// Handles an AddRaftVoter request, which can fail with NOT_LEADER_OR_FOLLOWER or DUPLICATE_VOTER. The request fails with
+    /// REQUEST_TIMED_OUT if another change is in progress or the new voter does not catch up.
     pub(super) fn handle_add_voter(
         &mut self,
         reply_to: ReplyTo,
         request: AddRaftVoterRequest,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        // By its id alone: a voter whose disk was replaced is first removed under its old directory id, then added (KIP-853).
+        // Compare only node IDs. A voter whose disk was replaced must be removed under its old directory ID before it is added
+        // again (KIP-853).
         let is_duplicate = self.log.voters().voters.get(request.voter.voter).is_some();
         let refusal = self.check_leading(None).or_else(|| self.refuse_change());
         let error = refusal.or(is_duplicate.then_some(ErrorCode::DuplicateVoter));
@@ -62,11 +62,12 @@ impl QuorumMember {
         let fits = |key: &VoterKey| {
             key.voter == new_voter.voter && (new_voter.directory.is_none() || key.directory == new_voter.directory)
         };
-        // A voter that lacks the log would count for the majority at once, and could delay every commit until it has caught up
+        // A new voter counts toward the majority immediately, so a lagging voter could delay every commit until it catches up
         // (KIP-853).
-        // Kafka differs: it also requires a fetch in the last hour (`LeaderState.isReplicaCaughtUp`).
+        //
+        // Kafka differs: Kafka also requires the replica to have fetched within the last hour (`LeaderState.isReplicaCaughtUp`).
         let ready = leader.replicas.iter().find(|(key, progress)| fits(key) && progress.is_caught_up).map(|(key, _)| *key);
-        // Only without the guard: otherwise a second request is refused above.
+        // A second request can get this far only when the guard is off.
         if let Some(old) = leader.joining.replace(JoiningVoter { voter: new_voter, reply_to, trail: cx.trail() }) {
             cx.reply(old.reply_to, answer(ChangeKind::Add, Some(ErrorCode::RequestTimedOut)));
         }
@@ -77,7 +78,7 @@ impl QuorumMember {
         }
     }
 
-    /// A replica has caught up: if it is the one to be added, it becomes a voter.
+    /// Promotes a caught-up replica to voter if an AddRaftVoter request is waiting for that replica.
     pub(super) fn admit(&mut self, replica: VoterKey, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
         let fits = |joining: &mut JoiningVoter| {
@@ -85,7 +86,8 @@ impl QuorumMember {
             joining.voter.voter == replica.voter && (directory.is_none() || directory == replica.directory)
         };
         let Some(joining) = leader.joining.take_if(fits) else { return Ok(()) };
-        // This fetch causes the change, but it belongs to the operation that the request has begun.
+        // The fetch is the immediate cause of the change, but the change belongs to the operation that the AddRaftVoter request
+        // started.
         let here = cx.trail();
         cx.resume(Trail { cause: here.cause, origin: joining.trail.origin });
         cx.emit(RaftFact::VoterCaughtUp { voter: replica });
@@ -95,8 +97,8 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Errors: NOT_LEADER_OR_FOLLOWER; VOTER_NOT_FOUND (also for the last voter); REQUEST_TIMED_OUT while another change is in
-    /// progress.
+    /// Handles a RemoveRaftVoter request. The request fails with NOT_LEADER_OR_FOLLOWER on a non-leader, with VOTER_NOT_FOUND for
+    /// an unknown voter or the last voter, and with REQUEST_TIMED_OUT if another change is in progress.
     pub(super) fn handle_remove_voter(
         &mut self,
         reply_to: ReplyTo,
@@ -116,8 +118,9 @@ impl QuorumMember {
         self.change_voters(without, ChangeKind::Remove, reply_to, cx)
     }
 
-    /// A voter reports its directory id, which was not known. Errors: FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH,
-    /// NOT_LEADER_OR_FOLLOWER, VOTER_NOT_FOUND; REQUEST_TIMED_OUT while a change is in progress.
+    /// Handles an UpdateRaftVoter request, in which a voter reports its previously unknown directory ID. The request can fail with
+    /// FENCED_LEADER_EPOCH, UNKNOWN_LEADER_EPOCH, NOT_LEADER_OR_FOLLOWER or VOTER_NOT_FOUND, or with REQUEST_TIMED_OUT if another
+    /// change is in progress.
     pub(super) fn handle_update_voter(
         &mut self,
         reply_to: ReplyTo,
@@ -129,7 +132,7 @@ impl QuorumMember {
         let refusal = self.check_leading(Some(request.current_leader_epoch)).or_else(|| self.refuse_change());
         let error = refusal.or(known.is_none().then_some(ErrorCode::VoterNotFound));
         let is_unknown_directory = known.is_some_and(|key| key.directory.is_none() && request.voter.directory.is_some());
-        // A voter whose directory id is known needs no record.
+        // No record is needed if the voter's directory ID is already known.
         if error.is_some() || !is_unknown_directory {
             cx.reply(reply_to, answer(ChangeKind::Update, error));
             return Ok(());
@@ -138,7 +141,8 @@ impl QuorumMember {
         self.change_voters(renewed, ChangeKind::Update, reply_to, cx)
     }
 
-    /// The guard: no change before a record of the leader's own epoch is committed, and none while another is uncommitted.
+    /// Implements the reconfiguration guard. Returns an error code if the leader has not yet committed a record in its own epoch,
+    /// or if another change is uncommitted.
     fn refuse_change(&self) -> Option<ErrorCode> {
         let RoleState::Leader(leader) = &self.role else { return Some(ErrorCode::NotLeaderOrFollower) };
         if !self.setup.variants.voter_changes.is_on() {
@@ -148,13 +152,13 @@ impl QuorumMember {
             return None;
         }
         let newest = self.log.voters().offset;
-        // The initial set, at offset 0, was never appended and needs no commit.
+        // The initial voter set at offset 0 was never appended, so it does not need to be committed.
         let is_uncommitted = leader.high_watermark.is_none_or(|end| newest > Offset::ZERO && newest >= end);
         let is_under_way = leader.joining.is_some() || !leader.changes.is_empty();
         (is_uncommitted || is_under_way).then_some(ErrorCode::RequestTimedOut)
     }
 
-    /// Appends the new set of voters after the collected records. It is in force at once.
+    /// Appends the new voter set after any buffered records. The new set takes effect immediately.
     fn change_voters(
         &mut self,
         voters: VoterSet,
@@ -162,8 +166,8 @@ impl QuorumMember {
         reply_to: ReplyTo,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        assert!(!voters.is_empty(), "a quorum keeps its last voter");
-        // The collected records have been given their offsets, so they come first.
+        assert!(!voters.is_empty(), "the last voter cannot be removed");
+        // The buffered records have already been assigned offsets, so they must be written first.
         self.write_collected(cx)?;
         self.log.append_voters(voters, self.state.epoch, cx)?;
         self.adopt_voters(cx);
@@ -171,7 +175,8 @@ impl QuorumMember {
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
         match kind {
             ChangeKind::Add | ChangeKind::Remove => leader.changes.push(VoterChange { end: self.log.end(), kind, reply_to }),
-            // The voter sends its next fetch only after this answer, and that fetch may be what commits the change (KAFKA-16534).
+            // Respond immediately, because the voter waits for this response before its next fetch, and that fetch may be needed to
+            // commit the change (KAFKA-16534).
             ChangeKind::Update => cx.reply(reply_to, answer(kind, None)),
         }
         leader.unconfirmed.retain(|voter| others.contains(voter));
@@ -183,7 +188,7 @@ impl QuorumMember {
         self.after_append(cx)
     }
 
-    /// Answers the changes that are committed. A leader that is no voter any more then resigns.
+    /// Responds to the requests whose voter changes are now committed. If the leader itself was removed, it then resigns.
     pub(super) fn end_voter_changes(&mut self, end: Offset, step: Step, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let is_voter = self.is_voter();
         let is_committed = self.log.voters().offset < end;
@@ -197,16 +202,16 @@ impl QuorumMember {
         if leader.changes.is_empty() && leader.joining.is_none() {
             self.timers.cancel(RaftTimer::VoterChange);
         }
-        // Not before: an uncommitted removal may be truncated, and then this server is a voter again. In the meantime it leads
-        // without being one (Raft, section 6).
+        // The leader resigns only after the commit, because an uncommitted removal could be truncated, which would make this server
+        // a voter again. Until then, the server leads without being a voter (Raft, section 6).
         if is_committed && !is_voter { self.become_resigned(ResignReason::Removed, cx) } else { Ok(()) }
     }
 
-    /// A change has timed out: answers its request. If it is in the log, it may still be committed.
+    /// Fails the pending voter changes with REQUEST_TIMED_OUT. A change that is already in the log may still be committed.
     pub(super) fn give_up_voter_change(&mut self, cx: &mut Context<'_>) {
         let RoleState::Leader(leader) = &mut self.role else { return };
         let error = Some(ErrorCode::RequestTimedOut);
-        // Nothing was appended for this one yet, so it is certain that the voter was not added.
+        // No record has been appended for a joining voter, so the voter was definitely not added.
         if let Some(joining) = leader.joining.take() {
             cx.reply(joining.reply_to, answer(ChangeKind::Add, error));
         }
@@ -215,7 +220,8 @@ impl QuorumMember {
         }
     }
 
-    /// It has stopped leading: the next leader decides whether the changes are committed.
+    /// Fails the pending voter changes after a loss of leadership. The next leader determines whether the appended changes are
+    /// committed.
     pub(super) fn refuse_voter_changes(joining: Option<JoiningVoter>, changes: Vec<VoterChange>, cx: &mut Context<'_>) {
         let error = Some(ErrorCode::NotLeaderOrFollower);
         if let Some(joining) = joining {
@@ -227,7 +233,7 @@ impl QuorumMember {
     }
 }
 
-/// Whether a request that names a voter, perhaps without its directory, refers to this one.
+/// Returns whether the voter named in a request, which may omit the directory ID, matches `key`.
 fn refers_to(named: VoterKey, key: VoterKey) -> bool {
     let is_other_disk = named.directory.zip(key.directory).is_some_and(|(named, known)| named != known);
     named.voter == key.voter && !is_other_disk

@@ -1,18 +1,16 @@
-//! One server's copy of the metadata log: the log, the snapshots that replace its beginning, and the voters.
+//! A server's local replica of the metadata log, including its snapshots and voter sets.
 //!
-//! The two newest snapshots are kept, and the log from the end of the older one on. So a replica that lags a little still finds
-//! records, and one that lags far a snapshot.
+//! A snapshot replaces a prefix of the log. Each server keeps its two newest snapshots and all records after the older snapshot. A
+//! replica that lags slightly can therefore still fetch records, while a replica that lags far behind downloads a snapshot.
 //!
-//! Invariant: a log that does not start at 0 starts at the end of a snapshot on this disk. The voters are those in the snapshot
-//! and the log. Records that were reported as committed are never truncated.
+//! Invariant: the log starts either at offset 0 or at the end offset of a snapshot on the same disk. The voter sets are derived
+//! from the snapshot and the log. Records that were reported as committed are never truncated.
 //!
-//! Source: KIP-595, KIP-630, KIP-853; Kafka's `KafkaMetadataLog`, `ReplicatedLog.validateOffsetAndEpoch`.
+//! See KIP-595, KIP-630 and KIP-853, and Kafka's `KafkaMetadataLog` and `ReplicatedLog.validateOffsetAndEpoch`.
 //!
-//! Called by: every role of a voter, and [`super::observer`].
-//!
-//! Kafka differs: it deletes snapshots by size and age, long after they were replaced; here they are deleted when a newer one is
-//! written. It stores a fetched snapshot without checking it, and the process ends if it cannot be loaded; here a corrupt one is
-//! not installed, so that a fault of the leader's disk does not stop its followers.
+//! Kafka differs: Kafka deletes snapshots by size and age, long after they are superseded, whereas the simulator deletes old
+//! snapshots when it writes a new snapshot. Kafka also stores a fetched snapshot without validating it, and exits if the snapshot
+//! cannot be loaded. The simulator does not install a corrupt snapshot, so a disk fault on the leader does not halt the followers.
 
 use std::sync::Arc;
 
@@ -34,20 +32,20 @@ use tribunal_model::protocol::{DivergingEpoch, FetchPartition, SnapshotId};
 use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, RecordBatch};
 
-/// The number of snapshots that are kept.
+/// The number of snapshots to retain.
 const SNAPSHOTS_KEPT: usize = 2;
-/// How many bytes are read at once to find the voters.
+/// The number of bytes per read when scanning the log for voter records.
 const READ_BYTES: u32 = 1 << 20;
 
-/// A copy of the metadata log.
+/// A local replica of the metadata log.
 #[derive(Clone, Debug)]
 pub(super) struct MetadataLog {
     log: Arc<PartitionLog>,
-    /// The log start offset; the first segment may start before it.
+    /// The log start offset. The first segment may begin before this offset.
     start: Offset,
     snapshots: Vec<SnapshotId>,
     voters: VoterHistory,
-    /// The number of bytes since the newest snapshot, or since the start.
+    /// The number of bytes appended since the newest snapshot, or the size of the log if no snapshot has been taken since startup.
     new_bytes: u64,
     folder_sync: Switch,
 }
@@ -56,26 +54,26 @@ pub(super) struct MetadataLog {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OffsetValidation {
     Valid,
-    /// They diverge before.
+    /// The follower's log diverges from the leader's log before the fetch offset.
     Diverging(DivergingEpoch),
-    /// The next records are only in a snapshot.
+    /// The requested records are available only in a snapshot.
     Snapshot(SnapshotId),
 }
 
 /// The result of appending fetched batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AppendResult {
-    /// All are appended, and the voters have changed.
+    /// All batches were appended, and the voter set changed.
     VotersChanged,
-    /// All are appended.
+    /// All batches were appended.
     Whole,
-    /// Some were rejected.
+    /// At least one batch was rejected.
     Refused,
 }
 
 impl MetadataLog {
-    /// Opens the copy on this disk, or creates one. Errors: those of the disk; [`StorageError::Corrupt`] if it does not start at the end
-    /// of a snapshot.
+    /// Opens the metadata log on this disk, or creates an empty log. Returns an error if the disk fails, or
+    /// [`StorageError::Corrupt`] if the log starts after offset 0 without a matching snapshot.
     pub(super) fn open(
         initial: VoterSet,
         config: &BrokerConfig,
@@ -89,7 +87,7 @@ impl MetadataLog {
             PartitionLog::recover(partition, log_config(config), Offset::ZERO, false, cx)?
         };
         let mut snapshots = snapshot::list(cx);
-        // The process stopped after it had stored a fetched snapshot, but before the log was replaced
+        // The process stopped after storing a fetched snapshot but before replacing the log
         // (`KafkaMetadataLog.truncateToLatestSnapshot`).
         if let Some(newest) = snapshots.last().copied()
             && (log.latest_epoch(), log.end_offset()) < (Some(newest.epoch), newest.end)
@@ -105,8 +103,8 @@ impl MetadataLog {
                 why: format!("it begins at {first}, where no snapshot ends"),
             });
         }
-        // The log start offset is not stored. It follows from the snapshots: with the first one the log is kept whole, with the
-        // second it begins at the end of the first.
+        // The log start offset is derived from the snapshots rather than stored. The whole log is kept after the first snapshot.
+        // After the second snapshot, the log starts at the end offset of the older snapshot.
         let is_trimmed = first > Offset::ZERO || snapshots.len() >= SNAPSHOTS_KEPT;
         let start = oldest.filter(|_| is_trimmed).map_or(first, |id| id.end);
         if start > first {
@@ -122,7 +120,7 @@ impl MetadataLog {
         Ok(opened)
     }
 
-    /// Reads the control records of the log to find the voters.
+    /// Rebuilds the history of voter sets from the control records in the log.
     fn find_voters(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut next = self.start;
         while next < self.end() {
@@ -140,14 +138,14 @@ impl MetadataLog {
         self.start
     }
 
-    /// The log end offset.
+    /// Returns the log end offset.
     pub(super) fn end(&self) -> Offset {
         self.log.end_offset()
     }
 
-    /// The epoch of its last record and its end, for elections.
+    /// Returns the epoch of the last record and the log end offset, which elections use to compare logs.
     pub(super) fn log_length(&self) -> LogLength {
-        // Directly after a snapshot the log is empty, and the last record is the snapshot's.
+        // If the log is empty after a snapshot, use the epoch of the last record in the snapshot.
         let of_snapshot = self.snapshots.last().filter(|id| id.end == self.end()).map(|id| id.epoch);
         (self.log.latest_epoch().or(of_snapshot), self.end())
     }
@@ -164,12 +162,12 @@ impl MetadataLog {
         self.snapshots.contains(&id)
     }
 
-    /// The number of bytes since the newest snapshot.
+    /// Returns the number of bytes appended since the newest snapshot.
     pub(super) fn new_bytes(&self) -> u64 {
         self.new_bytes
     }
 
-    /// The fetch for the next records.
+    /// Builds the fetch parameters for the records after the log end offset.
     pub(super) fn next_fetch(&self, epoch: LeaderEpoch, max_bytes: u32) -> FetchPartition {
         let (last_fetched_epoch, fetch_offset) = self.log_length();
         FetchPartition {
@@ -182,12 +180,12 @@ impl MetadataLog {
         }
     }
 
-    /// Stores the start of a new leader's epoch. Errors: those of the disk.
+    /// Persists the start offset of a new leader epoch. Returns an error if the disk fails.
     pub(super) fn start_epoch(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         Arc::make_mut(&mut self.log).start_epoch(epoch, cx)
     }
 
-    /// Appends a batch as the leader of `epoch`, and flushes it. Errors: those of the disk.
+    /// Appends and flushes a batch as the leader of `epoch`. Returns an error if the disk fails.
     pub(super) fn append_as_leader(&mut self, batch: &Bytes, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let log = Arc::make_mut(&mut self.log);
         log.append_as_leader(batch, epoch, cx).map_err(|code| refused(log, code))?;
@@ -195,7 +193,7 @@ impl MetadataLog {
         log.flush(cx)
     }
 
-    /// Appends a set of voters as the leader of `epoch`. It is in force at once. Errors: those of the disk.
+    /// Appends a voter set as the leader of `epoch`. The new set takes effect immediately. Returns an error if the disk fails.
     pub(super) fn append_voters(&mut self, voters: VoterSet, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let offset = self.end();
         let batch = voters.record().batch(cx.wall());
@@ -204,8 +202,8 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// Appends fetched batches up to the first one that is rejected. That one and the rest are fetched again, because the fault
-    /// may be the leader's disk alone (KAFKA-18723). Errors: those of the disk.
+    /// Appends fetched batches, stopping at the first invalid batch. The remaining batches are fetched again, because the
+    /// corruption may be limited to the leader's disk (KAFKA-18723). Returns an error if the local disk fails.
     pub(super) fn append_fetched(
         &mut self,
         batches: &[Bytes],
@@ -217,7 +215,7 @@ impl MetadataLog {
         let appended = Arc::make_mut(&mut self.log).append_as_follower(batches, voter_number(from), cx);
         for batch in batches {
             if next >= self.end() {
-                break; // the log refused it, whatever it claims to be
+                break; // The log rejected this batch, so its header cannot be trusted.
             }
             next = BatchHeader::parse(batch)?.last_offset().next();
             self.new_bytes += batch.len() as u64;
@@ -240,7 +238,7 @@ impl MetadataLog {
             if let ControlRecord::Voters { voters } = ControlRecord::decode(record)? {
                 let epoch = batch.header.leader_epoch.unwrap_or_default();
                 let entry = VoterEntry { offset: record.offset, epoch, voters: VoterSet::of_record(&voters)? };
-                // The set in the snapshot may be read again from the log.
+                // The log may repeat the voter set that was already loaded from the snapshot.
                 if entry.offset > self.voters.latest().offset || self.voters.latest().offset == Offset::ZERO {
                     self.voters.push(entry);
                 }
@@ -249,12 +247,12 @@ impl MetadataLog {
         Ok(())
     }
 
-    /// Flushes the whole log. Errors: those of the disk.
+    /// Flushes the whole log. Returns an error if the disk fails.
     pub(super) fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         Arc::make_mut(&mut self.log).flush(cx)
     }
 
-    /// Checks a follower's fetch offset and epoch: whether its log is a prefix of this one.
+    /// Uses a follower's fetch offset and epoch to check whether the follower's log is a prefix of this log.
     pub(super) fn validate(&self, offset: Offset, epoch: Option<LeaderEpoch>) -> OffsetValidation {
         // An empty log is a prefix of every log that begins at 0.
         if self.start == Offset::ZERO && offset == Offset::ZERO && epoch.is_none() {
@@ -262,8 +260,8 @@ impl MetadataLog {
         }
         let requested = epoch.unwrap_or(LeaderEpoch::ZERO);
         if let (Some(oldest), Some(newest)) = (self.snapshots.first(), self.snapshots.last()) {
-            // Records below the oldest snapshot are gone. At its end, and for older epochs, it cannot be compared whether the
-            // follower had the same records (`ReplicatedLog.validateOffsetAndEpoch`).
+            // Records before the oldest snapshot have been deleted. The logs therefore cannot be compared at the log start offset
+            // or for older epochs (`ReplicatedLog.validateOffsetAndEpoch`).
             let lacks_the_beginning =
                 offset < self.start || (offset == self.start && requested != oldest.epoch) || requested < oldest.epoch;
             if lacks_the_beginning {
@@ -277,20 +275,21 @@ impl MetadataLog {
         OffsetValidation::Valid
     }
 
-    /// The end offset of an epoch, or of the largest one below it.
+    /// Returns the largest epoch that is less than or equal to `requested`, together with that epoch's end offset.
     fn end_offset_for_epoch(&self, requested: LeaderEpoch) -> (LeaderEpoch, Offset) {
         match (self.log.end_offset_for_epoch(requested), self.snapshots.first()) {
-            // Older than the whole log: its end is that of the oldest snapshot.
+            // The requested epoch predates the whole log, so use the epoch and end offset of the oldest snapshot.
             (Some((epoch, end)), Some(oldest)) if end == oldest.end && epoch == requested => (oldest.epoch, oldest.end),
             (Some(found), _) => found,
             (None, _) => (self.log_length().0.unwrap_or_default(), self.end()),
         }
     }
 
-    /// Truncates this copy to where it diverges from the leader's: the end of the largest epoch that both have. Returns whether
-    /// the voters have changed.
+    /// Truncates the local log to the point where it diverges from the leader's log, which is the end of the largest common epoch.
+    /// Returns whether the voter set changed.
     ///
-    /// Errors: those of the disk; [`StorageError::Corrupt`] if this would remove records that were reported as committed.
+    /// Returns an error if the disk fails, or [`StorageError::Corrupt`] if the truncation would remove records that were reported
+    /// as committed.
     pub(super) fn truncate(
         &mut self,
         diverging: DivergingEpoch,
@@ -302,13 +301,13 @@ impl MetadataLog {
             Some((_, end)) => end,
             None => self.start,
         };
-        // A majority had these records, so no elected leader may lack them. To go on would spread the loss
+        // A majority had these records, so every elected leader must have them. Continuing would spread the data loss
         // (`KafkaMetadataLog.truncateTo`).
         if to < committed {
             let why = format!("its leader wants it cut to {to}, and all below {committed} was committed");
             return Err(StorageError::Corrupt { what: "metadata log", why });
         }
-        // Nothing would be deleted, and the same fetch would get the same answer for ever.
+        // This truncation would remove nothing, so the follower would repeat the same fetch forever.
         if to >= self.end() && self.log.latest_epoch() <= Some(diverging.epoch) {
             return Err(refused(&self.log, ErrorCode::InvalidRequest));
         }
@@ -318,27 +317,27 @@ impl MetadataLog {
         Ok(self.voters.latest().offset != before)
     }
 
-    /// Reads whole batches from `from` on. Errors: those of the disk.
+    /// Reads whole batches starting at `from`. Returns an error if the disk fails.
     pub(super) fn read(&self, from: Offset, max_bytes: u32, cx: &mut Context<'_>) -> Result<Vec<Bytes>, StorageError> {
         self.log.read(from, self.end(), max_bytes, cx).map_err(|code| refused(&self.log, code))
     }
 
-    /// The metadata records in `from..to`. Errors: those of the disk.
+    /// Returns the metadata records in `from..to`, or an error if the disk fails.
     pub(super) fn records(&self, from: Offset, to: Offset, cx: &mut Context<'_>) -> Result<Vec<(Offset, Bytes)>, StorageError> {
-        assert!(from >= self.start, "what lies below the log start is read from a snapshot");
+        assert!(from >= self.start, "records below the log start offset must be read from a snapshot");
         metadata_records(&self.log, from, to, cx)
     }
 
-    /// The content of the newest snapshot. Errors: those of the disk, and of corrupt bytes.
+    /// Loads the newest snapshot. Returns an error if the disk fails or the snapshot is corrupt.
     pub(super) fn load_snapshot(&self, cx: &mut Context<'_>) -> Result<Option<(SnapshotId, Snapshot)>, StorageError> {
         let Some(id) = self.newest_snapshot() else { return Ok(None) };
         Ok(Some((id, snapshot::decode(snapshot::read(id, cx)?)?)))
     }
 
-    /// Writes a snapshot of the log below `end`, and deletes the log below the snapshot before this one. Errors: those of the
-    /// disk.
+    /// Writes a snapshot of the log up to `end` (exclusive), and deletes the records covered by the previous snapshot. Returns an
+    /// error if the disk fails.
     pub(super) fn write_snapshot(&mut self, end: Offset, records: Vec<Bytes>, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(end <= self.end(), "a snapshot has the state of the log");
+        assert!(end <= self.end(), "a snapshot must not extend beyond the log end offset");
         if end <= self.newest_snapshot().map_or(self.start, |newest| newest.end) {
             return Ok(());
         }
@@ -350,11 +349,11 @@ impl MetadataLog {
         cx.emit(RaftFact::SnapshotTaken { end, epoch: id.epoch, bytes: size });
         self.snapshots.push(id);
         self.new_bytes = 0;
-        // After the first snapshot the log stays whole, so that followers that lag a little still find records.
+        // Keep the whole log after the first snapshot, so that slightly lagging followers can still fetch records.
         if self.snapshots.len() >= SNAPSHOTS_KEPT { self.trim(cx) } else { Ok(()) }
     }
 
-    /// Deletes all but the newest snapshots, and the log before the oldest of them.
+    /// Deletes all but the newest snapshots, along with the records covered by the oldest remaining snapshot.
     fn trim(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         while self.snapshots.len() > SNAPSHOTS_KEPT {
             cx.delete(snapshot::file(self.snapshots.remove(0)))?;
@@ -366,13 +365,13 @@ impl MetadataLog {
             self.voters.trim(oldest.end);
             cx.emit(LogFact::LogStartAdvanced { partition: TopicPartition::METADATA, old, new: oldest.end });
         }
-        // Whole files only: the first segment may begin before the log start offset.
+        // Only whole segments are deleted, so the first segment may begin before the log start offset.
         Arc::make_mut(&mut self.log).drop_segments_below(self.start, cx)?;
         Ok(())
     }
 
-    /// Replaces this copy by a snapshot that was fetched from `from`, if its bytes are valid. Returns whether it did. Errors:
-    /// those of the disk.
+    /// Replaces the local log with a snapshot fetched from `from`. Returns `false` and changes nothing if the snapshot is corrupt.
+    /// Returns an error if the disk fails.
     pub(super) fn install(
         &mut self,
         id: SnapshotId,
@@ -381,7 +380,8 @@ impl MetadataLog {
         cx: &mut Context<'_>,
     ) -> Result<bool, StorageError> {
         let Ok(Snapshot { voters, .. }) = snapshot::decode(bytes.clone()) else { return Ok(false) };
-        // Before the log is replaced: if the process stops in between, `open` finishes the work.
+        // Write the snapshot before replacing the log. If the process stops between the two steps, `open` completes the
+        // replacement.
         snapshot::write(id, bytes, self.folder_sync, cx)?;
         for old in std::mem::replace(&mut self.snapshots, vec![id]) {
             if old != id {

@@ -1,32 +1,57 @@
-//! The metadata log and its quorum: how records are replicated to a majority of the voters, and how all other servers follow. As
-//! in KRaft, followers and observers fetch, and a fetch at an offset acknowledges everything below it.
+//! KRaft, the Raft-based consensus protocol that replicates Kafka's metadata log.
+//!
+//! The metadata log records every change to the cluster's brokers, topics and partitions. A small set of servers, the *voters*,
+//! elects one leader to append to the log, and that leader acts as the active controller. Brokers replicate the log as *observers*,
+//! which do not vote. The quorum stays available as long as a majority of the voters can communicate.
+//!
+//! # Leader election
+//!
+//! Time is divided into numbered *epochs*, which the Raft paper calls terms. A voter that stops receiving responses from the leader
+//! first requests *pre-votes* to find out whether it could win an election (KIP-996). If a majority agrees, the voter increments
+//! the epoch and requests real votes. Each voter votes at most once per epoch, and only for a candidate whose log is at least as up
+//! to date as its own. As a result, each epoch has at most one leader, and that leader has every committed record. A leader resigns
+//! if a majority of the voters stops fetching from it.
+//!
+//! # Replication
+//!
+//! Unlike standard Raft, KRaft is pull-based (KIP-595). Followers and observers send Fetch requests to the leader, and a fetch at
+//! an offset acknowledges every record below that offset. Each fetch also includes the epoch of the sender's last record. If the
+//! logs have diverged, the leader returns the point of divergence, and the sender truncates its log and fetches again.
+//!
+//! A record is committed only when a majority of the voters has flushed the log through that record and through at least one record
+//! from the leader's own epoch. The *high watermark* is the offset after the last committed record. No server ever truncates its
+//! log below the high watermark that it knows.
+//!
+//! # Snapshots and voter changes
+//!
+//! A snapshot of the committed metadata replaces a prefix of the log, which keeps the log from growing without bound (KIP-630). A
+//! replica that needs deleted records downloads a snapshot from the leader instead. The voter set is also stored in the log, and an
+//! operator can add or remove one voter at a time (KIP-853).
+//!
+//! # Code layout
+//!
+//! Each controller runs a [`RaftNode`], and each broker runs an [`Observer`].
 //!
 //! | file | content |
 //! |---|---|
-//! | [`quorum`] | majorities, elections, successors: pure arithmetic |
-//! | [`state`] | the files with epoch, vote and directory id |
-//! | [`voters`] | the sets of voters, and from which offset each is in force |
-//! | `metadata_log` | one copy of the log, with its snapshots and its voters |
-//! | `snapshot`, `download` | a snapshot as bytes and as a file; fetching one |
-//! | [`node`] | a server of the quorum: its roles, all transitions between them, its interface |
-//! | `outside` | the server's configuration, and the news for its owner |
-//! | `member` | the state that a server has in every role, and changes of its role |
-//! | `post` | dispatch of timers, requests and answers |
-//! | `election` | voting |
-//! | `leader`, `leading` | the leader: appending, flushing, committing, serving fetches |
+//! | [`quorum`] | pure functions for majorities, election results and successor backoff |
+//! | [`state`] | the files that store the epoch, vote and directory ID |
+//! | [`voters`] | voter sets and the offsets at which they take effect |
+//! | `metadata_log` | the local log, including its snapshots and voter sets |
+//! | `snapshot`, `download` | the snapshot file format and snapshot downloads |
+//! | [`node`] | the public interface of a quorum server, and the table of role transitions |
+//! | `outside` | the server's configuration and its notifications to the controller |
+//! | `member` | the state shared by all roles, and the role transitions |
+//! | `post` | dispatch of timers, requests and responses |
+//! | `election` | leader election |
+//! | `leader`, `leading` | appending, flushing, committing and serving fetches on the leader |
 //! | `membership` | adding, removing and updating voters |
 //! | `following` | fetching from the leader |
-//! | `peers` | one request at a time to each peer, with timeout and back-off |
-//! | [`observer`] | a broker's own copy of the log |
+//! | `peers` | in-flight requests, timeouts and backoff for each peer |
+//! | [`observer`] | a broker's replica of the log |
 //! | `reading` | reading the metadata records between two offsets |
 //!
-//! Invariant: a record is committed only if a majority of the voters has flushed it, and the same holds for a record of the
-//! leader's own epoch at or after it. No server truncates below the high watermark that it knows. In one epoch a voter votes
-//! once, so at most one leader is elected.
-//!
-//! Called by: the controller ([`RaftNode`]), every broker ([`Observer`]). Source: KIP-595, KIP-630, KIP-853, KIP-996.
-//!
-//! Tests: situations in `tests/machines/golden/raft`; laws in `tests/machines/properties/raft.rs`,
+//! Tests: golden scripts in `tests/machines/golden/raft`; property tests in `tests/machines/properties/raft.rs`,
 //! `tests/machines/properties/metadata_log.rs`.
 
 mod download;
@@ -60,8 +85,8 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::ids::{BrokerId, ProcessId};
 use tribunal_model::time::Duration;
 
-/// The configuration of the metadata log, which topic defaults do not affect: nothing is deleted by retention, the size of
-/// batches is not limited, and no timestamp is rejected (KIP-595).
+/// Returns the configuration of the metadata log, which ignores the topic defaults. Retention never deletes metadata records, the
+/// batch size is unlimited, and every timestamp is accepted (KIP-595).
 fn log_config(config: &BrokerConfig) -> TopicConfig {
     TopicConfig {
         segment_bytes: config.metadata_log_segment_bytes,
@@ -72,23 +97,23 @@ fn log_config(config: &BrokerConfig) -> TopicConfig {
     }
 }
 
-/// A server's node id in requests and logs.
+/// Returns the node ID that identifies a server in requests and logs.
 fn voter_number(voter: ProcessId) -> BrokerId {
-    BrokerId::of(voter).expect("only servers vote")
+    BrokerId::of(voter).expect("a voter must be a broker or a controller")
 }
 
-/// The server with this node id. Errors: [`StorageError::Corrupt`] for an id that no server has.
+/// Returns the server with the given node ID, or [`StorageError::Corrupt`] if the ID is out of range.
 fn server(id: i32) -> Result<ProcessId, StorageError> {
     let number = u16::try_from(id).map_err(|_| StorageError::Corrupt { what: "voter", why: format!("node {id}") })?;
     Ok(BrokerId(number).process())
 }
 
-/// Ends the process if the metadata log cannot be written, as Kafka's fatal fault handler does.
+/// Halts the process if an operation on the metadata log failed, as Kafka's fatal fault handler does.
 fn or_halt<T>(result: Result<T, StorageError>, cx: &mut Context<'_>) -> Option<T> {
     result.map_err(|fault| cx.halt(format!("the metadata log failed: {fault}"))).ok()
 }
 
-/// The fault behind an error of the log, which must accept every record here.
+/// Converts an error code from the log into the underlying storage error. The metadata log is expected to accept every record.
 fn refused(log: &PartitionLog, code: ErrorCode) -> StorageError {
     match code {
         ErrorCode::KafkaStorageError => log.fenced_by().cloned().unwrap_or_else(|| StorageError::Io(log.partition().to_string())),

@@ -1,38 +1,39 @@
-//! A server of the metadata quorum: a voter, or an observer (a standby controller).
+//! A server in the metadata quorum, which is either a voter or an observer (a standby controller).
 //!
-//! Every transition, each a `become_…` in [`super::member`]:
+//! A server is always in exactly one role, and changes role when a timeout expires or a message reveals a newer epoch or leader.
+//! The following table lists every transition. Each transition is implemented by a `become_…` function in [`super::member`].
 //!
 //! | from | to | when |
 //! |---|---|---|
-//! | Unattached | Unattached | a higher epoch is heard of |
-//! | Unattached | Prospective | the election time-out passes (Candidate, with `prevote = off`) |
-//! | Unattached | Follower | the leader of this or a higher epoch is heard of |
-//! | Prospective | Unattached | a higher epoch is heard of; the pre-vote is lost or times out, and no leader is known |
-//! | Prospective | Follower | a leader is heard of; the pre-vote is lost or times out, and a leader is known |
-//! | Prospective | Candidate | a majority would vote for it |
-//! | Candidate | Unattached | a higher epoch is heard of |
-//! | Candidate | Follower | the leader of this or a higher epoch is heard of |
-//! | Candidate | Prospective | the election time-out passes (Candidate again, with `prevote = off`) |
-//! | Candidate | Leader | a majority voted for it |
-//! | Leader | Unattached, Follower | a higher epoch is heard of, without or with its leader |
-//! | Leader | Resigned | no majority fetches; an orderly shutdown; its removal from the voters is committed |
-//! | Follower | Unattached | a higher epoch is heard of |
-//! | Follower | Prospective | the fetch time-out passes (Candidate, with `prevote = off`) |
-//! | Follower | Follower | the leader of a higher epoch is heard of |
-//! | Resigned | Unattached | a higher epoch is heard of; the election time-out passes, which raises the epoch |
-//! | Resigned | Follower | the leader of a higher epoch is heard of |
+//! | Unattached | Unattached | the server discovers a higher epoch |
+//! | Unattached | Prospective | the election timeout expires (Candidate with `prevote = off`) |
+//! | Unattached | Follower | the server discovers the leader of the current or a higher epoch |
+//! | Prospective | Unattached | the server discovers a higher epoch, or the pre-vote fails or times out with no known leader |
+//! | Prospective | Follower | the server discovers a leader, or the pre-vote fails or times out with a known leader |
+//! | Prospective | Candidate | a majority grants the pre-vote |
+//! | Candidate | Unattached | the server discovers a higher epoch |
+//! | Candidate | Follower | the server discovers the leader of the current or a higher epoch |
+//! | Candidate | Prospective | the election timeout expires (Candidate again with `prevote = off`) |
+//! | Candidate | Leader | a majority grants the vote |
+//! | Leader | Unattached, Follower | the server discovers a higher epoch (Follower if that epoch's leader is known) |
+//! | Leader | Resigned | a majority stops fetching, the server shuts down cleanly, or its removal as a voter is committed |
+//! | Follower | Unattached | the server discovers a higher epoch |
+//! | Follower | Prospective | the fetch timeout expires (Candidate with `prevote = off`) |
+//! | Follower | Follower | the server discovers the leader of a higher epoch |
+//! | Resigned | Unattached | the server discovers a higher epoch, or the election timeout expires and increments the epoch |
+//! | Resigned | Follower | the server discovers the leader of a higher epoch |
 //!
-//! At its start a server is Resigned (it led when it stopped), Candidate (it had voted for itself), Follower (it knew a leader)
-//! or Unattached. An observer is only ever Unattached or Follower. The only voter of a quorum goes from Unattached over
-//! Prospective and Candidate to Leader within its first turn.
+//! A server starts as Resigned if it was the leader when it stopped, as Follower if it knew another leader, as Candidate if it had
+//! voted for itself, and as Unattached otherwise. An observer is always Unattached or Follower. A sole voter moves from Unattached
+//! through Prospective and Candidate to Leader immediately at startup.
 //!
-//! Invariant: an epoch and a vote are on disk before another server learns of them. So a voter votes once per epoch, and leads an
-//! epoch at most once.
+//! Invariant: a server persists its epoch and vote before revealing them to any other server. A voter therefore votes at most once
+//! per epoch and never leads the same epoch twice.
 //!
-//! Called by: the controller, whose records it keeps. Source: KIP-595, KIP-853, KIP-996; Kafka's `QuorumState`.
+//! See KIP-595, KIP-853, KIP-996 and Kafka's `QuorumState`.
 //!
-//! Kafka differs: a voter without a leader looks for it on the bootstrap servers there; here it learns of the leader from
-//! BeginQuorumEpoch, or from the answers to its pre-vote.
+//! Kafka differs: a Kafka voter that knows no leader queries the bootstrap servers. A simulated voter discovers the leader from a
+//! BeginQuorumEpoch request or from the responses to its pre-vote.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -52,7 +53,7 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug)]
 pub struct RaftNode {
     setup: Arc<RaftSetup>,
-    /// `None` before the start, and if the disk failed at the start.
+    /// The running server, or `None` before startup or if the disk failed during startup.
     member: Option<Box<QuorumMember>>,
     news: VecDeque<RaftNews>,
 }
@@ -60,44 +61,44 @@ pub struct RaftNode {
 impl RaftNode {
     #[must_use]
     pub fn new(setup: RaftSetup) -> Self {
-        assert!(!setup.voters.is_empty(), "a quorum without voters is refused before it is built");
+        assert!(!setup.voters.is_empty(), "a quorum must have at least one voter");
         Self { setup: Arc::new(setup), member: None, news: VecDeque::new() }
     }
 
-    /// Reads its disk, and starts in the role that follows from the stored state.
+    /// Loads the persisted state from disk and enters the corresponding role.
     pub fn start(&mut self, cx: &mut Context<'_>) {
         let opened = QuorumMember::open(Arc::clone(&self.setup), cx);
         self.member = or_halt(opened, cx).map(Box::new);
         self.act(cx, QuorumMember::begin);
     }
 
-    /// Handles a request of the quorum; ignores others.
+    /// Handles a quorum request. Requests of other types are ignored.
     pub fn handle_request(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.handle_request(from, reply_to, request, cx));
     }
 
-    /// Handles an answer on [`tribunal_model::event::Purpose::Quorum`].
+    /// Handles a response received on a [`tribunal_model::event::Purpose::Quorum`] connection.
     pub fn handle_response(&mut self, from: ProcessId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.handle_response(from, correlation, response, cx));
     }
 
-    /// The connection for [`tribunal_model::event::Purpose::Quorum`] to `from` was reset.
+    /// Handles a reset of the [`tribunal_model::event::Purpose::Quorum`] connection to `from`.
     pub fn handle_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.handle_disconnect(from, cx));
     }
 
-    /// Handles the timers that are due.
+    /// Handles all expired timers.
     pub fn handle_deadline(&mut self, cx: &mut Context<'_>) {
         self.act(cx, QuorumMember::handle_deadline);
     }
 
-    /// When [`RaftNode::handle_deadline`] has to be called next.
+    /// Returns the time at which [`RaftNode::handle_deadline`] must next be called.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.member.as_ref().and_then(|member| member.timers.next_deadline())
     }
 
-    /// The next event for the owner. To be called after every other call, until there is none left.
+    /// Returns the next notification for the controller. After calling any other method, call this method until it returns `None`.
     pub fn take_news(&mut self) -> Option<RaftNews> {
         self.news.pop_front()
     }
@@ -112,7 +113,7 @@ impl RaftNode {
         self.member.as_ref().map_or(LeaderEpoch::ZERO, |member| member.state.epoch)
     }
 
-    /// The leader of that epoch, as far as it knows.
+    /// Returns the leader of the current epoch, if known.
     #[must_use]
     pub fn leader(&self) -> Option<ProcessId> {
         self.member.as_ref().and_then(|member| member.leader())
@@ -123,14 +124,14 @@ impl RaftNode {
         self.role() == QuorumRole::Leader
     }
 
-    /// The voters, according to its copy of the log.
+    /// Returns the voters according to the local log.
     #[must_use]
     pub fn voters(&self) -> Vec<ProcessId> {
         let Some(member) = &self.member else { return self.setup.voters.clone() };
         member.log.voters().voters.iter().map(|key| key.voter).collect()
     }
 
-    /// The offset of the next appended record.
+    /// Returns the offset that the next appended record will receive.
     #[must_use]
     pub fn next_offset(&self) -> Offset {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.next_offset())
@@ -141,60 +142,61 @@ impl RaftNode {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.log.start())
     }
 
-    /// Its log end offset, without records that are not written yet.
+    /// Returns the log end offset, excluding buffered records that have not yet been written.
     #[must_use]
     pub fn end_offset(&self) -> Offset {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.log.end())
     }
 
-    /// The end (exclusive) of the committed log, as far as it knows.
+    /// Returns the high watermark, which is the exclusive end offset of the records known to be committed.
     #[must_use]
     pub fn committed(&self) -> Offset {
         self.member.as_ref().map_or(Offset::ZERO, |member| member.high_watermark)
     }
 
-    /// Appends records, which are written as one batch when `controller.quorum.append.linger.ms` has passed. Their offsets start
-    /// at [`RaftNode::next_offset`]. Only for a leader.
+    /// Buffers records, which are written as one batch after `controller.quorum.append.linger.ms`. The records receive consecutive
+    /// offsets starting at [`RaftNode::next_offset`]. Only the leader may call this method.
     pub fn append(&mut self, records: impl IntoIterator<Item = Bytes>, cx: &mut Context<'_>) {
         let records: Vec<Bytes> = records.into_iter().collect();
-        self.member.as_mut().expect("only a leader appends").collect_records(records, cx);
+        self.member.as_mut().expect("only the leader can append records").collect_records(records, cx);
     }
 
-    /// Answers the waiting fetches for which there is news, because of the event `because`.
+    /// Responds to each waiting fetch for which there are new records or a new high watermark. The event `because` is recorded as
+    /// the cause.
     pub fn release_fetches(&mut self, because: Step, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.release_fetches(because, cx));
     }
 
-    /// Resigns as the leader, and tells the voters their order as successors. Does nothing on other servers.
+    /// Resigns as leader and sends the voters the list of preferred successors. Does nothing if this server is not the leader.
     pub fn resign(&mut self, cx: &mut Context<'_>) {
         self.act(cx, QuorumMember::resign);
     }
 
-    /// The metadata records in `from..to`, which have to be in the log, without the quorum's control records. `None` if the disk
-    /// failed.
+    /// Reads the metadata records in `from..to`, skipping the quorum's control records. The range must be within the log. Returns
+    /// `None` if the disk fails.
     pub fn read(&mut self, from: Offset, to: Offset, cx: &mut Context<'_>) -> Option<Vec<(Offset, Bytes)>> {
         let read = self.member.as_ref()?.log.records(from, to, cx);
         or_halt(read, cx)
     }
 
-    /// The newest snapshot on disk. `None` if there is none, or the disk failed.
+    /// Loads the newest snapshot from disk. Returns `None` if no snapshot exists or the disk fails.
     pub fn snapshot(&mut self, cx: &mut Context<'_>) -> Option<(SnapshotId, Vec<Bytes>)> {
         let loaded = self.member.as_ref()?.log.load_snapshot(cx);
         or_halt(loaded, cx)?.map(|(id, snapshot)| (id, snapshot.records))
     }
 
-    /// Whether a new snapshot is due, by the size of the log since the last one, or by time.
+    /// Returns whether a new snapshot is due, based on the bytes appended or the time elapsed since the last snapshot.
     #[must_use]
     pub fn wants_snapshot(&self) -> bool {
         self.member.as_ref().is_some_and(|member| member.wants_snapshot())
     }
 
-    /// Writes `records` as the snapshot of the committed log below `end`, and trims the log.
+    /// Writes `records` as a snapshot of the committed log up to `end` (exclusive), and trims the log.
     pub fn write_snapshot(&mut self, end: Offset, records: Vec<Bytes>, cx: &mut Context<'_>) {
         self.act(cx, |member, cx| member.write_snapshot(end, records, cx));
     }
 
-    /// Runs `act`, sends the requests that follow from it, and takes over its events.
+    /// Runs `act`, sends any resulting requests and collects the resulting notifications.
     fn act(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>) {
         let Some(member) = &mut self.member else { return };
         let done = act(member, cx).and_then(|()| member.send_requests(cx));

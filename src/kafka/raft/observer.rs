@@ -1,20 +1,23 @@
-//! A broker's own copy of the metadata log: fetched from the quorum's leader, stored on the broker's disk, and passed to the
-//! broker as far as it is committed.
+//! A broker's replica of the metadata log.
 //!
-//! One fetch at a time is in flight. Its answer has batches, or the point where the logs diverge, or an error that names the
-//! leader; then the next fetch is sent. Without an answer in time the connection is closed, and the next fetch goes to a voter.
+//! Each broker fetches the metadata log from the quorum leader as a non-voting observer and stores the log on its own disk. The
+//! observer delivers records to the broker once they are committed.
 //!
-//! Invariant: the high watermark only advances, never exceeds the end of this copy, and nothing below it is truncated. Records
-//! are passed to the broker once per life, in order, and only below the high watermark that a leader has sent in this life.
+//! The observer has at most one fetch in flight. A response contains record batches, the point where the logs diverge, or an error
+//! that identifies the leader. If a fetch times out, the observer closes the connection and sends the next fetch to a voter. If the
+//! fetch offset is below the leader's log start offset, the observer first downloads a snapshot (KIP-630). As in Kafka, the
+//! observer does not flush fetched records, so it fetches them again if they are lost in a power failure.
 //!
-//! Called by: the broker. Source: KIP-595 (observers), Kafka's `KafkaRaftClient`.
+//! Invariant: the high watermark never decreases and never exceeds the local log end offset, and no record below the high watermark
+//! is truncated. Records are delivered to the broker in order and once per incarnation. A record is delivered only if it is below a
+//! high watermark received from a leader during the current incarnation.
 //!
-//! Kafka differs: an observer's fetch waits on the leader for a quarter of `controller.quorum.fetch.timeout.ms`. There the wait
-//! is a constant of 500 ms, with a default timeout of 2 s; here both are shorter in the profile `fast`. A copy that cannot be
-//! read is deleted and fetched again; there the broker stops until an operator deletes the files.
+//! See KIP-595 (observers) and Kafka's `KafkaRaftClient`.
 //!
-//! If its offset is below the leader's log start, it fetches a snapshot first (KIP-630). It does not flush fetched records (nor
-//! does Kafka), and fetches them again if a power failure removed them.
+//! Kafka differs: the simulated leader holds an observer's fetch for up to a quarter of `controller.quorum.fetch.timeout.ms`. Kafka
+//! uses a fixed wait of 500 ms and a default timeout of 2 s. The `fast` profile shortens both the wait and the timeout. If the
+//! local log is unreadable, the simulated broker deletes it and fetches it again, whereas a Kafka broker stays down until an
+//! operator deletes the files.
 
 use std::sync::Arc;
 
@@ -37,31 +40,31 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::time::{Duration, Instant, Timers};
 
-/// After this many consecutive failures the back-off no longer doubles.
+/// The backoff stops doubling after this many consecutive failures.
 const DOUBLINGS: u32 = 5;
 
-/// The wait before a connection that was closed after a time-out is opened again (`KafkaRaftManager.buildNetworkClient`).
+/// The delay before reconnecting after a request timeout closed the connection (`KafkaRaftManager.buildNetworkClient`).
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
 
 /// The configuration of an observer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ObserverSetup {
     pub me: BrokerId,
-    /// The voters to ask at first. Later the copy of the log has them.
+    /// The voters to contact initially. The observer later reads the voter set from its local log.
     pub voters: Vec<ProcessId>,
     pub config: BrokerConfig,
 }
 
-/// A broker's copy of the metadata log.
+/// A broker's replica of the metadata log.
 #[derive(Clone, Debug)]
 pub struct Observer {
     setup: Arc<ObserverSetup>,
-    /// `None` before the start, and if the disk failed at the start.
+    /// The local log, or `None` before startup or if the disk failed during startup.
     log: Option<MetadataLog>,
     quorum: QuorumState,
     high_watermark: Offset,
     handed_out: Offset,
-    /// A leader has sent the high watermark in this life.
+    /// Whether a leader has sent the high watermark during the current incarnation.
     knows_high_watermark: bool,
     download: Option<SnapshotDownload>,
     in_flight: Option<InFlightFetch>,
@@ -71,16 +74,16 @@ pub struct Observer {
     timers: Timers<ObserverTimer>,
 }
 
-/// What was committed since the last call.
+/// The metadata committed since the previous call to [`Observer::drain_committed`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Drained {
-    /// A snapshot with its end, which replaces everything before it.
+    /// The end offset and records of a snapshot that replaces all earlier metadata.
     pub snapshot: Option<(Offset, Vec<Bytes>)>,
-    /// The following records, in order.
+    /// The committed records, in offset order. These records follow the snapshot if one is present.
     pub records: Vec<(Offset, Bytes)>,
 }
 
-/// The fetch in flight.
+/// The fetch request that is awaiting a response.
 #[derive(Clone, Copy, Debug)]
 struct InFlightFetch {
     server: ProcessId,
@@ -89,9 +92,9 @@ struct InFlightFetch {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum ObserverTimer {
-    /// The request timed out.
+    /// Fires when the request times out.
     Answer,
-    /// The back-off is over.
+    /// Fires when the retry backoff expires.
     Retry,
 }
 
@@ -120,27 +123,27 @@ impl Observer {
         }
     }
 
-    /// Reads its disk, and starts to fetch.
+    /// Loads the log from disk and starts fetching.
     pub fn start(&mut self, cx: &mut Context<'_>) {
         let opened = Self::open(&self.setup, cx);
         let Some((quorum, log)) = or_halt(opened, cx) else { return };
         self.quorum = quorum;
-        // Only committed records are in a snapshot. How far the log after it is committed, a leader has to say.
+        // A snapshot contains only committed records. Only a leader can confirm which of the later records are committed.
         self.high_watermark = log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         self.log = Some(log);
         self.fetch(cx);
     }
 
-    /// Handles an answer on [`Purpose::MetadataFetcher`].
+    /// Handles a response received on a [`Purpose::MetadataFetcher`] connection.
     pub fn handle_response(&mut self, from: ProcessId, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
         let is_awaited = self.in_flight.is_some_and(|in_flight| in_flight.server == from && in_flight.correlation == correlation);
-        // It answers a request that has timed out, after which another was sent.
+        // Ignore a late response to a request that has already timed out.
         if !is_awaited {
             return;
         }
-        // A broker that stood still finds the answer and its time-out together, and the time-out comes first: after a stop Java's
-        // selector returns nothing if its time is over, and `NetworkClient` then closes the connection. Until the broker has
-        // another one, it leads what it led before.
+        // A broker that resumes from a pause may have both a response and an expired timeout pending, and the timeout takes
+        // precedence. After a pause, Java's selector returns nothing if its timeout has elapsed, so `NetworkClient` closes the
+        // connection. Until the broker reconnects, it continues to act as leader for the same partitions.
         if self.timers.due(&ObserverTimer::Answer).is_some_and(|at| at <= cx.mono()) {
             return self.handle_deadline(cx);
         }
@@ -161,7 +164,7 @@ impl Observer {
         }
     }
 
-    /// The connection for [`Purpose::MetadataFetcher`] to `from` was reset.
+    /// Handles a reset of the [`Purpose::MetadataFetcher`] connection to `from`.
     pub fn handle_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) {
         if self.in_flight.is_some_and(|in_flight| in_flight.server == from) {
             self.in_flight = None;
@@ -170,13 +173,13 @@ impl Observer {
         }
     }
 
-    /// Handles the timers that are due.
+    /// Handles all expired timers.
     pub fn handle_deadline(&mut self, cx: &mut Context<'_>) {
         while let Some((timer, trail)) = self.timers.pop_due(cx.mono()) {
             cx.resume(trail);
             match timer {
                 ObserverTimer::Answer => {
-                    let late = self.in_flight.take().expect("the timer runs only while an answer is awaited");
+                    let late = self.in_flight.take().expect("the request timer runs only while a fetch is in flight");
                     cx.close(late.server, Purpose::MetadataFetcher);
                     self.back_off(cx);
                     let connects = cx.mono().plus(RECONNECT_BACKOFF);
@@ -189,14 +192,14 @@ impl Observer {
         }
     }
 
-    /// When [`Observer::handle_deadline`] has to be called next.
+    /// Returns the time at which [`Observer::handle_deadline`] must next be called.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
     }
 
-    /// What was committed since the last call, in order (see `controller::records`). After a restart this starts again with the
-    /// newest snapshot or the start of the log, as soon as a leader has sent the high watermark.
+    /// Returns the metadata committed since the previous call, in order (see `controller::records`). After a restart, delivery
+    /// begins again from the newest snapshot or the start of the log, once a leader has sent the high watermark.
     pub fn drain_committed(&mut self, cx: &mut Context<'_>) -> Drained {
         let drained = self.try_drain(cx);
         or_halt(drained, cx).unwrap_or_default()
@@ -208,7 +211,7 @@ impl Observer {
             return Ok(drained);
         };
         let is_behind = log.newest_snapshot().is_some_and(|newest| newest.end > self.handed_out);
-        // The log may no longer have the records before the snapshot.
+        // The records covered by the snapshot may already have been deleted from the log.
         if is_behind && let Some((id, snapshot)) = log.load_snapshot(cx)? {
             drained.snapshot = Some((id.end, snapshot.records));
             self.handed_out = id.end;
@@ -218,26 +221,26 @@ impl Observer {
         Ok(drained)
     }
 
-    /// The offset (exclusive) up to which [`Observer::drain_committed`] has returned the log, control records included.
+    /// Returns the exclusive offset up to which [`Observer::drain_committed`] has consumed the log, including control records.
     #[must_use]
     pub fn handed_out(&self) -> Offset {
         self.handed_out
     }
 
-    /// The leader of the metadata quorum, as far as this broker knows: the receiver of heartbeats, AlterPartition and forwarded
-    /// requests.
+    /// Returns the last known leader of the metadata quorum. The broker sends heartbeats, AlterPartition requests and forwarded
+    /// requests to that leader.
     #[must_use]
     pub fn leader(&self) -> Option<ProcessId> {
         self.quorum.leader
     }
 
-    /// Whether everything that is known to be committed was returned.
+    /// Returns whether every record known to be committed has been delivered to the broker.
     #[must_use]
     pub fn is_up_to_date(&self) -> bool {
         self.knows_high_watermark && self.handed_out >= self.high_watermark
     }
 
-    /// The end (exclusive) of the committed metadata, as far as this broker knows.
+    /// Returns the exclusive end offset of the metadata that this broker knows to be committed.
     #[must_use]
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
@@ -256,7 +259,7 @@ impl Observer {
         Ok((quorum, log))
     }
 
-    /// Deletes a copy that cannot be read, to fetch it again. No other server depends on an observer's copy.
+    /// Deletes an unreadable local log so that it can be fetched again. No other server depends on an observer's log.
     fn discard(cx: &mut Context<'_>) -> Result<(), StorageError> {
         let folder = Folder::Log(LogDirectory::FIRST, TopicPartition::METADATA);
         for name in cx.list(folder) {
@@ -268,7 +271,7 @@ impl Observer {
     }
 
     fn fetch(&mut self, cx: &mut Context<'_>) {
-        assert!(self.in_flight.is_none(), "one fetch is in flight");
+        assert!(self.in_flight.is_none(), "at most one fetch may be in flight");
         let Some(log) = &self.log else { return };
         let request: Request = match &self.download {
             Some(download) => download.request(self.setup.config.quorum_fetch_snapshot_max_bytes, self.quorum.epoch).into(),
@@ -291,7 +294,8 @@ impl Observer {
         cx.request(server, Purpose::MetadataFetcher, correlation, request);
     }
 
-    /// The server to fetch from: the leader, or after a failure the voters and the leader in turn.
+    /// Chooses the server for the next fetch. The observer normally uses the leader, but rotates through the voters and the leader
+    /// after a failure.
     fn next_server(&mut self) -> ProcessId {
         if let Some(leader) = self.quorum.leader.filter(|_| self.failures == 0) {
             return leader;
@@ -300,19 +304,20 @@ impl Observer {
             Some(log) => log.voters().voters.iter().map(|key| key.voter).collect(),
             None => self.setup.voters.clone(),
         };
-        // This copy of the log may not have the leader among the voters yet.
+        // The local log may not yet list the leader as a voter.
         voters.extend(self.quorum.leader.filter(|leader| !voters.contains(leader)));
-        let server = voters.get(self.next_voter % voters.len()).expect("a quorum has voters");
+        let server = voters.get(self.next_voter % voters.len()).expect("a quorum has at least one voter");
         self.next_voter += 1;
         *server
     }
 
-    /// Backs off before the next fetch: twice as long after each consecutive failure, up to 32 times `retry.backoff`.
+    /// Delays the next fetch. The delay doubles after each consecutive failure, up to 32 times
+    /// `controller.quorum.retry.backoff.ms`.
     fn back_off(&mut self, cx: &mut Context<'_>) {
         self.download = None;
         let longest = self.setup.config.quorum_retry_backoff.0 << self.failures.min(DOUBLINGS);
         self.failures += 1;
-        // With jitter, so that the brokers do not all return at the same time (KIP-580).
+        // Add jitter so that the brokers do not all retry at the same time (KIP-580).
         let odds = Odds::Range { low: longest - longest / 5, high: longest, quiet: longest };
         let wait = cx.choose(ChoiceKind::Backoff, Subject::of(cx.process()).about(Purpose::MetadataFetcher.number()), odds);
         self.timers.set(ObserverTimer::Retry, cx.mono().plus(Duration(wait)), cx.trail());
@@ -331,7 +336,7 @@ impl Observer {
             let Some(hint) = item.current_leader else { return Ok(NextFetch::AfterBackoff) };
             return self.follow_hint(hint.epoch, Some(hint.leader.process()), cx);
         }
-        let log = self.log.as_mut().expect("nothing is fetched before the log is open");
+        let log = self.log.as_mut().expect("the log is opened before the first fetch");
         // A former leader appended records that were never committed.
         if let Some(diverging) = item.diverging_epoch {
             log.truncate(diverging, self.high_watermark, cx)?;
@@ -344,7 +349,7 @@ impl Observer {
         self.append_batches(from, &item, cx)
     }
 
-    /// An error names the epoch, and the leader if there is one.
+    /// Switches to the leader reported in an error response, if that information is newer than the observer's quorum state.
     fn follow_hint(
         &mut self,
         epoch: LeaderEpoch,
@@ -352,7 +357,7 @@ impl Observer {
         cx: &mut Context<'_>,
     ) -> Result<NextFetch, StorageError> {
         let Some(leader) = leader else { return Ok(NextFetch::AfterBackoff) };
-        // A server that lags may name an earlier leader.
+        // A lagging server may report a former leader.
         let is_new = epoch > self.quorum.epoch || (epoch == self.quorum.epoch && self.quorum.leader.is_none());
         if !is_new {
             return Ok(NextFetch::AfterBackoff);
@@ -369,17 +374,17 @@ impl Observer {
         item: &FetchedPartition,
         cx: &mut Context<'_>,
     ) -> Result<NextFetch, StorageError> {
-        let log = self.log.as_mut().expect("nothing is fetched before the log is open");
+        let log = self.log.as_mut().expect("the log is opened before the first fetch");
         if !item.batches.is_empty() && log.append_fetched(&item.batches, from, cx)? == AppendResult::Refused {
             return Ok(NextFetch::AfterBackoff);
         }
-        // A new leader sends 0 until it has committed a record of its own epoch.
+        // A new leader reports a high watermark of 0 until it has committed a record in its own epoch.
         self.knows_high_watermark |= item.high_watermark > Offset::ZERO;
         self.high_watermark = self.high_watermark.max(item.high_watermark.min(log.end()));
         Ok(NextFetch::AtOnce)
     }
 
-    /// Adds a part of a snapshot. When it is complete, it replaces the log.
+    /// Adds a chunk to the snapshot download. When the download is complete, the snapshot replaces the log.
     fn add_snapshot_part(
         &mut self,
         from: ProcessId,
@@ -391,7 +396,7 @@ impl Observer {
             DownloadStep::More => self.download = Some(download),
             DownloadStep::Interrupted => return self.follow_hint(response.epoch, response.leader, cx),
             DownloadStep::Last(bytes) => {
-                let log = self.log.as_mut().expect("nothing is fetched before the log is open");
+                let log = self.log.as_mut().expect("the log is opened before the first fetch");
                 if !log.install(download.id, bytes, from, cx)? {
                     return Ok(NextFetch::AfterBackoff);
                 }

@@ -1,27 +1,25 @@
-//! The interface between a server of the quorum and its owner: the configuration, and events.
-//!
-//! Called by: `node`, `member`, and the controller, whose log it is.
+//! The configuration that the controller passes to its quorum server, and the notifications that the controller receives in return.
 
 use super::leader::Commit;
 use tribunal_model::config::{BrokerConfig, Variants};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 
-/// The configuration of a server of the quorum.
+/// The configuration of a quorum server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RaftSetup {
     pub me: ProcessId,
-    /// The initial voters; without `me` among them the server is an observer.
+    /// The initial voters. If the list does not include `me`, the server starts as an observer.
     pub voters: Vec<ProcessId>,
     pub config: BrokerConfig,
-    /// Which historical versions of Kafka's rules apply.
+    /// Selects between current and historical versions of Kafka's behavior.
     pub variants: Variants,
 }
 
-/// Events for the owner of the log, in the order in which they happened.
+/// A notification from a quorum server to its controller. Notifications are delivered in the order in which they occur.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RaftNews {
-    /// This server is the leader. Records of earlier leaders, below `epoch_start`, are committed as soon as one at or after it
-    /// is.
+    /// This server has become the leader. Records from earlier leaders are committed as soon as a record at or after `epoch_start`
+    /// is committed.
     BecameLeader {
         epoch: LeaderEpoch,
         /// The offset of the epoch's first record.
@@ -29,15 +27,16 @@ pub enum RaftNews {
     },
     /// This server is no longer the leader. Uncommitted records that it appended may be lost, or may be committed later.
     StoppedLeading {
-        /// The epoch it led.
+        /// The epoch in which this server was the leader.
         epoch: LeaderEpoch,
     },
-    /// The high watermark advanced. The owner publishes what waited for that, and then calls
+    /// The high watermark advanced. The controller publishes the results that were waiting for the commit, and then calls
     /// [`super::RaftNode::release_fetches`].
     Committed(Commit),
-    /// The log below `end` is only in [`super::RaftNode::snapshot`], which replaces everything that was applied.
+    /// The records below `end` are available only from [`super::RaftNode::snapshot`]. The snapshot replaces all previously applied
+    /// metadata.
     SnapshotLoaded {
-        /// The offset at which the log continues.
+        /// The offset of the first record after the snapshot.
         end: Offset,
     },
 }

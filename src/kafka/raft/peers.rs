@@ -1,27 +1,28 @@
-//! One request at a time to each peer, and the back-off after a failure.
+//! Tracks the in-flight request and the retry backoff for each quorum peer.
 //!
-//! Invariant: an answer is accepted only while its request is in flight. A change of role forgets all requests, so that a new
-//! role does not receive answers to the old one.
+//! A server has at most one request in flight to each peer, and backs off after a failure. This module corresponds to Kafka's
+//! `RequestManager` and `ConnectionCache`.
 //!
-//! Source: Kafka's `RequestManager`, `ConnectionCache`. Called by: [`super::member`].
+//! Invariant: a response is accepted only while its request is in flight. A role change discards all in-flight requests, so the new
+//! role never receives responses meant for the old role.
 //!
-//! Kafka differs: the back-off doubles with each consecutive failure, up to 32 times `retry.backoff`; there the network client
-//! adds an exponential back-off before it connects again.
+//! Kafka differs: the simulated backoff doubles after each consecutive failure, up to 32 times
+//! `controller.quorum.retry.backoff.ms`. In Kafka, the network client adds an exponential backoff before reconnecting.
 
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::time::{Duration, Instant};
 
-/// After this many consecutive failures the back-off no longer doubles.
+/// The backoff stops doubling after this many consecutive failures.
 const DOUBLINGS: u32 = 5;
 
-/// The requests to the other servers of the quorum.
+/// The state of this server's requests to the other servers in the quorum.
 #[derive(Clone, Debug, Default)]
 pub(super) struct QuorumPeers {
     busy: SortedMap<ProcessId, PeerState>,
     failures: SortedMap<ProcessId, u32>,
-    /// Since when a connection has an unanswered request, of whatever role.
+    /// The send time of the oldest unanswered request on each connection, including requests sent in earlier roles.
     silent: SortedMap<ProcessId, Instant>,
     next_correlation: CorrelationId,
 }
@@ -37,14 +38,14 @@ impl QuorumPeers {
         !self.busy.contains_key(&peer)
     }
 
-    /// Whether a request to this peer is in flight.
+    /// Returns whether a request to `peer` is in flight.
     pub(super) fn is_awaiting(&self, peer: ProcessId) -> bool {
         matches!(self.busy.get(&peer), Some(PeerState::Awaiting(_)))
     }
 
-    /// Starts a request. Returns its correlation id.
+    /// Marks a request as in flight and returns its correlation ID.
     pub(super) fn begin(&mut self, peer: ProcessId, now: Instant) -> CorrelationId {
-        // Later requests do not extend the time: none of them was answered.
+        // Keep the time of the oldest unanswered request, so that later requests do not extend the timeout.
         self.silent.entry(peer).or_insert(now);
         let correlation = self.next_correlation;
         self.next_correlation = CorrelationId(correlation.0.wrapping_add(1));
@@ -52,18 +53,18 @@ impl QuorumPeers {
         correlation
     }
 
-    /// Whether a request on this connection has timed out, even if the role that sent it is over: nothing gets through on such a
-    /// connection, and later requests would be lost, too (Kafka's `NetworkClient` closes it).
+    /// Returns whether a request to `peer` has timed out, even if it was sent in an earlier role. Later requests on the same
+    /// connection would also be lost, which is why Kafka's `NetworkClient` closes such a connection.
     pub(super) fn is_unresponsive(&self, peer: ProcessId, now: Instant, timeout: Duration) -> bool {
         self.silent.get(&peer).is_some_and(|since| since.plus(timeout) <= now)
     }
 
-    /// The connection to a peer was closed, and its request is lost.
+    /// Records that the connection to `peer` was closed and any request on it was lost.
     pub(super) fn disconnect(&mut self, peer: ProcessId) {
         self.silent.remove(&peer);
     }
 
-    /// Ends the request that was answered. False if it is not in flight.
+    /// Completes the request that matches a response. Returns `false` if that request is not in flight.
     pub(super) fn take_answer(&mut self, peer: ProcessId, correlation: CorrelationId) -> bool {
         self.silent.remove(&peer);
         let is_awaited = self.busy.get(&peer) == Some(&PeerState::Awaiting(correlation));
@@ -73,12 +74,12 @@ impl QuorumPeers {
         is_awaited
     }
 
-    /// The peer has answered without an error.
+    /// Resets the failure count of `peer` after a successful response.
     pub(super) fn succeed(&mut self, peer: ProcessId) {
         self.failures.remove(&peer);
     }
 
-    /// The peer has failed. Returns the back-off, given the shortest one.
+    /// Records a failed request to `peer` and returns the backoff, which starts at `shortest`.
     pub(super) fn fail(&mut self, peer: ProcessId, shortest: Duration) -> Duration {
         self.busy.insert(peer, PeerState::BackingOff);
         let failures = self.failures.entry(peer).or_insert(0);
@@ -93,12 +94,12 @@ impl QuorumPeers {
         }
     }
 
-    /// The number of consecutive failures.
+    /// Returns the number of consecutive failed requests to `peer`.
     pub(super) fn failures(&self, peer: ProcessId) -> u32 {
         self.failures.get(&peer).copied().unwrap_or(0)
     }
 
-    /// Forgets all requests in flight and back-offs.
+    /// Discards all in-flight requests and backoffs.
     pub(super) fn forget_requests(&mut self) {
         self.busy.clear();
     }

@@ -1,8 +1,9 @@
-//! Dispatches the timers, requests and answers of a server of the quorum, and sends its own requests.
+//! Dispatches a quorum server's timers, requests and responses, and sends its outgoing requests.
 //!
-//! Invariant: the requests of a server follow from its role alone, and are repeated until they are answered or the role changes.
+//! After each input, the server derives its outgoing requests from its current role. For example, a candidate sends Vote requests
+//! and a follower sends Fetch requests. This module corresponds to Kafka's `KafkaRaftClient.poll`.
 //!
-//! Called by: [`super::node`]. Source: Kafka's `KafkaRaftClient.poll`.
+//! Invariant: outgoing requests depend only on the role, and each request is retried until a response arrives or the role changes.
 
 use super::member::{QuorumMember, RaftTimer, RoleState};
 use tribunal_model::context::{Context, ReplyTo};
@@ -12,7 +13,7 @@ use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::protocol::{Request, Response};
 
 impl QuorumMember {
-    /// Handles the timers that are due.
+    /// Handles all expired timers.
     pub(super) fn handle_deadline(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         while let Some((timer, trail)) = self.timers.pop_due(cx.mono()) {
             cx.resume(trail);
@@ -24,7 +25,8 @@ impl QuorumMember {
                 RaftTimer::Parked(follower) => self.answer_parked(follower, cx)?,
                 RaftTimer::VoterChange => self.give_up_voter_change(cx),
                 RaftTimer::Snapshot => self.is_snapshot_due = true,
-                // Later requests would wait behind the lost one, so the connection is closed, as Kafka's `NetworkClient` does.
+                // Close the connection, as Kafka's `NetworkClient` does, because later requests would be stuck behind the lost
+                // request.
                 RaftTimer::Answer(peer) => {
                     cx.close(peer, Purpose::Quorum);
                     self.peers.disconnect(peer);
@@ -56,7 +58,7 @@ impl QuorumMember {
             Request::AddRaftVoter(request) => self.handle_add_voter(reply_to, request, cx),
             Request::RemoveRaftVoter(request) => self.handle_remove_voter(reply_to, request, cx),
             Request::UpdateRaftVoter(request) => self.handle_update_voter(reply_to, request, cx),
-            // These are for the owner of the log.
+            // The controller handles all other requests.
             _ => Ok(()),
         }
     }
@@ -68,7 +70,7 @@ impl QuorumMember {
         response: Response,
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
-        // It answers a request of an earlier role, or one that has timed out.
+        // Ignore the response if the request timed out or was sent in an earlier role.
         if !self.peers.take_answer(from, correlation) {
             return Ok(());
         }
@@ -92,7 +94,7 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// A peer failed or returned an error: backs off. A snapshot that was being fetched from it starts again.
+    /// Backs off after a request to `peer` fails or returns an error. Any snapshot download in progress is discarded.
     pub(super) fn back_off(&mut self, peer: ProcessId, cx: &mut Context<'_>) {
         if let RoleState::Follower(follower) = &mut self.role {
             follower.download = None;
@@ -101,7 +103,7 @@ impl QuorumMember {
         self.timers.set(RaftTimer::Retry(peer), cx.mono().plus(wait), cx.trail());
     }
 
-    /// Sends the requests of its role to every peer that is ready.
+    /// Sends the requests required by the current role to every peer that is ready.
     pub(super) fn send_requests(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let requests: Vec<(ProcessId, Request)> = match &self.role {
             RoleState::Prospective(ballot) => self.vote_requests(ballot, true),
@@ -113,7 +115,7 @@ impl QuorumMember {
         for (peer, request) in requests {
             if self.peers.is_ready(peer) {
                 let timeout = self.setup.config.quorum_request_timeout;
-                // A request of an earlier role was never answered on this connection. The new one would be lost as well.
+                // A request from an earlier role is still unanswered on this connection, so a new request would also be lost.
                 if self.peers.is_unresponsive(peer, cx.mono(), timeout) {
                     cx.close(peer, Purpose::Quorum);
                     self.peers.disconnect(peer);

@@ -1,35 +1,37 @@
-//! The arithmetic of the quorum: which offset a majority has, the result of an election, the comparison of logs, and the order of
-//! successors.
+//! Pure functions for quorum decisions.
 //!
-//! Invariant: the committed end is the largest offset up to which more than half of the voters have the log. It may decrease if a
-//! voter's end does; the caller must not let its high watermark decrease (see [`super::leader`]). Any two majorities of the same
-//! voters have one in common.
+//! These functions compute the offset replicated to a majority, decide elections, compare logs and stagger the successors of a
+//! leader that has resigned. Raft's safety relies on the fact that any two majorities of the same voter set have at least one voter
+//! in common.
 //!
-//! Source: KIP-595; Raft sections 5.4.1 (comparison of logs) and 5.4.2 (the rule about the leader's own epoch); Kafka's
-//! `EpochElection`, `KafkaRaftClient.strictExponentialElectionBackoffMs`.
+//! Invariant: the committed end offset is the largest offset that more than half of the voters have reached. The computed offset
+//! can decrease if a voter's log shrinks, so the caller must keep its high watermark from decreasing (see [`super::leader`]).
+//!
+//! See KIP-595, sections 5.4.1 (log comparison) and 5.4.2 (committing records from earlier epochs) of the Raft paper, and Kafka's
+//! `EpochElection` and `KafkaRaftClient.strictExponentialElectionBackoffMs`.
 
 use tribunal_model::ids::{LeaderEpoch, Offset};
 use tribunal_model::time::Duration;
 
-/// The size of a majority of `voters`.
+/// Returns the smallest number of votes that forms a majority of `voters`.
 #[must_use]
 pub fn majority(voters: usize) -> usize {
     voters / 2 + 1
 }
 
-/// The end (exclusive) up to which a majority of the voters has the log, given each voter's flushed end, in any order. `None`
-/// without voters.
+/// Returns the largest end offset that a majority of the voters has reached, or `None` if there are no voters. `ends` contains each
+/// voter's flushed end offset, in any order.
 #[must_use]
 pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
     let majority = majority(ends.len());
     ends.sort_unstable_by(|one, other| other.cmp(one));
-    // The shortest log among the longest ones that make a majority.
+    // The longest logs form a majority, and the shortest of those logs determines the offset.
     ends.get(majority - 1).copied()
 }
 
 // ANCHOR: committed-end
-/// The end (exclusive) of the committed log: a majority has it, and it is beyond the first record of the leader's own epoch,
-/// which starts at `epoch_start`. Before that it is unknown: an earlier leader's record may still be overwritten, even if a
+/// Returns the exclusive end offset of the committed log. Returns `None` until a majority has the record at `epoch_start`, which is
+/// the first record of the leader's own epoch. Until then, a record from an earlier leader can still be overwritten even if a
 /// majority has it (Raft, figure 8).
 #[must_use]
 pub fn committed_end(ends: Vec<Offset>, epoch_start: Offset) -> Option<Offset> {
@@ -41,13 +43,13 @@ pub fn committed_end(ends: Vec<Offset>, epoch_start: Offset) -> Option<Offset> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Election {
     Won,
-    /// A majority is no longer possible.
+    /// The candidate can no longer win a majority.
     Lost,
-    /// Undecided.
+    /// The election is still undecided.
     Open,
 }
 
-/// The state of an election among `voters`, given the numbers of granted and rejected votes.
+/// Returns the state of an election among `voters`, given the number of granted and rejected votes.
 #[must_use]
 pub fn election(voters: usize, granted: usize, refused: usize) -> Election {
     if granted >= majority(voters) {
@@ -59,23 +61,24 @@ pub fn election(voters: usize, granted: usize, refused: usize) -> Election {
     }
 }
 
-/// How many other voters have to fetch from a leader within the check quorum timeout, so that a majority follows it.
+/// Returns the number of other voters that must fetch within the check-quorum timeout for the leader to keep its majority.
 #[must_use]
 pub fn followers_needed(voters: usize, leader_is_voter: bool) -> usize {
     majority(voters) - usize::from(leader_is_voter)
 }
 
-/// The length of a log, for elections: the epoch of its last record, then its end.
+/// The epoch of a log's last record and the log end offset. Elections compare logs by these two values, in that order.
 pub type LogLength = (Option<LeaderEpoch>, Offset);
 
-/// Whether the candidate's log has everything that may be committed in the voter's log.
+/// Returns whether the candidate's log is at least as up to date as the voter's log, which means that it contains every record that
+/// the voter may have helped commit.
 #[must_use]
 pub fn is_up_to_date(candidate: LogLength, voter: LogLength) -> bool {
     candidate >= voter
 }
 
-/// How long the successor at `index` (from 0) waits before it starts an election, after its leader resigned: the first not at
-/// all, each later one twice as long as the one before, at most `longest`.
+/// Returns the delay before the successor at zero-based `index` starts an election after the leader resigns. The first successor
+/// does not wait. The delay then doubles with each position, up to `longest`.
 #[must_use]
 pub fn successor_backoff(index: usize, successors: usize, longest: Duration) -> Duration {
     let Some(doublings) = index.checked_sub(1) else { return Duration::ZERO };

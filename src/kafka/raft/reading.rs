@@ -1,8 +1,6 @@
 //! Reads the metadata records between two offsets of a log.
 //!
-//! Invariant: every record in the range is returned once, in order, except the quorum's control records.
-//!
-//! Called by: [`super::metadata_log`].
+//! Invariant: every record in the range is returned exactly once and in order, except for the quorum's control records.
 
 use bytes::Bytes;
 
@@ -13,18 +11,18 @@ use tribunal_model::error::StorageError;
 use tribunal_model::ids::Offset;
 use tribunal_model::record::RecordBatch;
 
-/// How many bytes are read at once.
+/// The maximum number of bytes per read.
 const READ_BYTES: u32 = 1 << 20;
 
-/// The metadata records with their offsets in `from..end`, which has to be within the log. Errors: those of the disk;
-/// [`StorageError::Corrupt`] if a batch is damaged.
+/// Returns the metadata records in `from..end` with their offsets. The range must be within the log. Returns an error if the disk
+/// fails, or [`StorageError::Corrupt`] if a batch is corrupt.
 pub(super) fn metadata_records(
     log: &PartitionLog,
     from: Offset,
     end: Offset,
     cx: &mut Context<'_>,
 ) -> Result<Vec<(Offset, Bytes)>, StorageError> {
-    assert!(end <= log.end_offset(), "reads end at the log end offset");
+    assert!(end <= log.end_offset(), "a read must not extend beyond the log end offset");
     let mut read = Vec::new();
     let mut next = from;
     while next < end {
@@ -33,14 +31,14 @@ pub(super) fn metadata_records(
         for bytes in batches {
             let batch = RecordBatch::decode(bytes)?;
             next = next.max(batch.header.last_offset().next());
-            // The quorum's own records have offsets, but no metadata.
+            // The quorum's control records occupy offsets but contain no cluster metadata.
             if batch.header.attributes.is_control() {
                 continue;
             }
             let in_range = batch.records.into_iter().filter(|record| record.offset >= from && record.offset < end);
             read.extend(in_range.map(|record| (record.offset, record.value.unwrap_or_default())));
         }
-        // The log does not have the records that it claims to have.
+        // The read made no progress, so records below the log end offset are missing.
         if next == before {
             return Err(StorageError::Truncated("metadata log"));
         }

@@ -1,14 +1,13 @@
-//! A snapshot of the metadata: one file that replaces the log below its end.
+//! The file format of metadata snapshots.
 //!
-//! It consists of record batches as in the log: a header (control), the voters (control), the metadata records, a footer
-//! (control). A file without a footer is no snapshot.
+//! A snapshot is a single file that replaces all log records below the snapshot's end offset. The file uses the same record batch
+//! format as the log. A snapshot contains a header, the voter set, the metadata records and a footer, in that order. The header,
+//! voter set and footer are control records. A file without a footer is not a valid snapshot.
 //!
-//! Invariant: a file with the name of a snapshot is complete: it is written under another name, flushed and renamed, and its
-//! folder is flushed. Its content is committed.
+//! Invariant: a file with a snapshot's name is always complete and contains only committed metadata. The file is written under a
+//! temporary name, flushed and renamed, and then its directory is flushed.
 //!
-//! Source: KIP-630; Kafka's `RecordsSnapshotWriter`, `FileRawSnapshotWriter`.
-//!
-//! Called by: [`super::metadata_log`], which keeps the files and the log in step; [`super::download`].
+//! See KIP-630 and Kafka's `RecordsSnapshotWriter` and `FileRawSnapshotWriter`.
 
 use bytes::{Bytes, BytesMut};
 
@@ -27,20 +26,20 @@ use tribunal_model::time::Timestamp;
 /// The maximum size of a batch in a snapshot (Kafka's `MAX_BATCH_SIZE_BYTES`).
 const BATCH_BYTES: usize = 8 << 20;
 
-/// The content of a snapshot.
+/// The decoded contents of a snapshot.
 #[derive(Clone, Debug)]
 pub(super) struct Snapshot {
-    /// The voters at its end.
+    /// The voter set in effect at the snapshot's end offset.
     pub voters: VoterEntry,
     pub records: Vec<Bytes>,
 }
 
-/// The file of a snapshot.
+/// Returns the path of a snapshot file.
 pub(super) fn file(id: SnapshotId) -> FilePath {
     FilePath::log(TopicPartition::METADATA, FileName::Snapshot(id.end, id.epoch))
 }
 
-/// The snapshots on this disk, oldest first.
+/// Lists the snapshots on this disk, oldest first.
 pub(super) fn list(cx: &mut Context<'_>) -> Vec<SnapshotId> {
     let names = cx.list(Folder::Log(LogDirectory::FIRST, TopicPartition::METADATA));
     let mut found: Vec<SnapshotId> = names.into_iter().filter_map(id_of).collect();
@@ -55,7 +54,7 @@ fn id_of(name: FileName) -> Option<SnapshotId> {
     }
 }
 
-/// The bytes of a snapshot. The batch of the voters keeps its offset and epoch in the log.
+/// Encodes a snapshot. The batch that contains the voter set keeps the offset and epoch that it had in the log.
 pub(super) fn encode(voters: &VoterEntry, records: Vec<Bytes>, now: Timestamp) -> Bytes {
     let mut out = BytesMut::new();
     out.extend_from_slice(&ControlRecord::SnapshotHeader { last_contained_log_timestamp: now.0 }.batch(now));
@@ -74,7 +73,7 @@ pub(super) fn encode(voters: &VoterEntry, records: Vec<Bytes>, now: Timestamp) -
     out.freeze()
 }
 
-/// Decodes a snapshot. Errors: [`StorageError::Corrupt`] if the bytes are damaged, or end before the footer.
+/// Decodes a snapshot. Returns [`StorageError::Corrupt`] if the bytes are corrupt or the footer is missing.
 pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
     let (mut voters, mut records, mut is_whole) = (None, Vec::new(), false);
     for bytes in batches_of(bytes) {
@@ -89,7 +88,7 @@ pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
                     let epoch = batch.header.leader_epoch.unwrap_or_default();
                     voters = Some(VoterEntry { offset: batch.header.base_offset, epoch, voters: VoterSet::of_record(&named)? });
                 }
-                // The last record: without it the file is cut off (KIP-630).
+                // The footer is the last record, so a file without a footer has been truncated (KIP-630).
                 ControlRecord::SnapshotFooter => is_whole = true,
                 ControlRecord::SnapshotHeader { .. }
                 | ControlRecord::LeaderChange { .. }
@@ -104,15 +103,15 @@ pub(super) fn decode(bytes: Bytes) -> Result<Snapshot, StorageError> {
     }
 }
 
-/// Reads a snapshot from disk. Errors: those of the disk.
+/// Reads a snapshot from disk. Returns an error if the disk fails.
 pub(super) fn read(id: SnapshotId, cx: &mut Context<'_>) -> Result<Bytes, StorageError> {
     let file = file(id);
     let length = cx.len(file).ok_or_else(|| StorageError::NoSuchFile(file.to_string()))?;
     cx.read(file, 0, length)
 }
 
-/// Writes a snapshot to disk. On return it survives a power failure. Errors: those of the disk.
+/// Writes a snapshot durably, so that it survives a power failure. Returns an error if the disk fails.
 pub(super) fn write(id: SnapshotId, bytes: Bytes, folder_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
-    assert!(id.end > Offset::ZERO, "a snapshot is not empty");
+    assert!(id.end > Offset::ZERO, "a snapshot must cover at least one record");
     replace(file(id), bytes, folder_sync, cx)
 }

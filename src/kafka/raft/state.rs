@@ -1,14 +1,15 @@
-//! The two files that a server of the quorum keeps: the quorum state (the latest epoch it knows, its leader, and the vote in it)
-//! and the id of the log directory.
+//! The files that store a server's quorum state and directory ID.
 //!
-//! Invariant: the epoch of the quorum state never decreases. It is on disk before the server acts in that epoch, or sends that
-//! vote: written under another name, flushed and renamed, and the folder flushed. A directory id never changes.
+//! The quorum state consists of the latest known epoch, the leader of that epoch and the server's vote. Persisting the vote
+//! prevents a restarted server from voting twice in one epoch. The directory ID identifies the log directory, so that the quorum
+//! can detect a replaced disk. Kafka stores the same information in `quorum-state` and `meta.properties` (KIP-595, KIP-853).
 //!
-//! Called by: [`super::node`] at every change of role, [`super::observer`] before it follows. Source: KIP-595, KIP-853;
-//! Kafka's files `quorum-state` and `meta.properties`.
+//! Invariant: the stored epoch never decreases, and a directory ID never changes. The quorum state is durable before the server
+//! acts in a new epoch or sends a vote. Each update is written under a temporary name, flushed and renamed, and then the directory
+//! is flushed.
 //!
-//! Kafka differs: a compact binary format instead of JSON and properties; and a disk is formatted in its server's first turn,
-//! where Kafka requires an operator to do it before.
+//! Kafka differs: the simulator uses a compact binary format instead of JSON and properties files. A simulated server also formats
+//! its disk on first startup, whereas Kafka requires an operator to format the disk beforehand.
 
 use bytes::Bytes;
 
@@ -19,30 +20,30 @@ use tribunal_model::event::canonical::{Field, record_fields, unknown};
 use tribunal_model::files::{FileName, FilePath};
 use tribunal_model::ids::{DirectoryId, LeaderEpoch, ProcessId, VoterKey};
 
-/// The version of the files' format.
+/// The format version of both files.
 const VERSION: u8 = 1;
 
-/// The stored state of a server of the quorum.
+/// The persistent election state of a quorum server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuorumState {
-    /// The latest epoch it knows; 0 is before the first election.
+    /// The latest known epoch. The epoch is 0 before the first election.
     pub epoch: LeaderEpoch,
-    /// The leader of that epoch, if known.
+    /// The leader of `epoch`, if known.
     pub leader: Option<ProcessId>,
-    /// The candidate that it voted for in that epoch.
+    /// The candidate that this server voted for in `epoch`.
     pub voted_for: Option<VoterKey>,
 }
 
 record_fields!(QuorumState { epoch, leader, voted_for });
 
 impl QuorumState {
-    /// Reads the file; there is none before the first election. Errors: [`StorageError::Corrupt`] and [`StorageError::Truncated`] if it is
-    /// damaged, and those of the disk.
+    /// Reads the quorum state file, or returns the default state if no election has created the file yet. Returns
+    /// [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the file is damaged, or another error if the disk fails.
     pub fn read(cx: &mut Context<'_>) -> Result<Self, StorageError> {
         Ok(read(FileName::QuorumState, cx)?.unwrap_or_default())
     }
 
-    /// Replaces the file. On return it survives a power failure. Errors: those of the disk.
+    /// Replaces the quorum state file durably, so that the new state survives a power failure. Returns an error if the disk fails.
     pub fn write(&self, folder_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut out = vec![VERSION];
         self.put(&mut out);
@@ -50,8 +51,8 @@ impl QuorumState {
     }
 }
 
-/// The id of this log directory. An empty disk gets one, derived from the server's present incarnation. Errors: those of the
-/// disk; [`StorageError::Corrupt`] and [`StorageError::Truncated`] if the file is damaged.
+/// Returns the ID of this log directory. An empty disk is assigned an ID derived from the server's current incarnation. Returns
+/// [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the file is damaged, or another error if the disk fails.
 pub(super) fn directory_id(folder_sync: Switch, cx: &mut Context<'_>) -> Result<DirectoryId, StorageError> {
     if let Some(known) = read(FileName::MetaProperties, cx)? {
         return Ok(known);
@@ -74,14 +75,14 @@ fn read<T: Field>(name: FileName, cx: &mut Context<'_>) -> Result<Option<T>, Sto
     }
 }
 
-/// Replaces a file atomically: writes the new one under another name, flushes and renames it. Errors: those of the disk.
+/// Replaces a file atomically by writing, flushing and renaming a temporary file. Returns an error if the disk fails.
 pub(super) fn replace(file: FilePath, bytes: Bytes, folder_sync: Switch, cx: &mut Context<'_>) -> Result<(), StorageError> {
-    // Left over if the process stopped during an earlier write.
+    // A temporary file may remain if the process stopped during an earlier write.
     cx.delete(file.temporary())?;
     cx.append(file.temporary(), bytes)?;
     cx.sync(file.temporary())?;
     cx.rename(file.temporary(), file)?;
-    // Without this a power failure could undo the rename. A voter would forget its vote, and vote for a second candidate in the
-    // same epoch.
+    // Unless the directory is flushed, a power failure could undo the rename. The voter would then lose its vote and could vote for
+    // a second candidate in the same epoch.
     if folder_sync.is_on() { cx.sync_folder(file.folder) } else { Ok(()) }
 }

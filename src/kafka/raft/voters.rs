@@ -1,11 +1,10 @@
-//! The sets of voters: their records in the log, and from which offset each is in force.
+//! Voter sets and their history in the metadata log.
 //!
-//! Invariant: a set is in force from the moment it is appended, committed or not. If it is truncated, the one before is in force
-//! again. Sets are sorted and never empty.
+//! Each change to the voter set is stored as a control record that lists the complete new set. See KIP-853 and Kafka's `VoterSet`
+//! and `VoterSetHistory`.
 //!
-//! Source: KIP-853; Kafka's `VoterSet`, `VoterSetHistory`.
-//!
-//! Called by: [`super::metadata_log`], which keeps the history together with the log; [`super::node`].
+//! Invariant: a voter set takes effect as soon as its record is appended, even before the record is committed. If the record is
+//! truncated, the previous set takes effect again. Voter sets are sorted and never empty.
 
 use std::sync::Arc;
 
@@ -16,15 +15,15 @@ use tribunal_model::record::control::{ControlRecord, ControlVoter};
 
 use super::{server, voter_number};
 
-/// The directory id of every initial voter: it is derived from the server's first incarnation.
+/// The directory ID of every initial voter, which is derived from the server's first incarnation.
 const FIRST_DIRECTORY: DirectoryId = DirectoryId(1);
 
-/// A set of voters, sorted.
+/// A sorted set of voters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VoterSet(Vec<VoterKey>);
 
 impl VoterSet {
-    /// The initial voters, identified by their directory ids or not.
+    /// Creates the initial voter set. The voters have directory IDs only if `by_directory` is true.
     #[must_use]
     pub fn initial(voters: &[ProcessId], by_directory: bool) -> Self {
         let directory = by_directory.then_some(FIRST_DIRECTORY);
@@ -42,25 +41,25 @@ impl VoterSet {
         self.0.len()
     }
 
-    /// Always false for a set in force.
+    /// Returns whether the set is empty. A voter set that is in effect is never empty.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Whether it has this voter, with the same directory id.
+    /// Returns whether the set contains a voter with the same node ID and directory ID as `key`.
     #[must_use]
     pub fn contains(&self, key: VoterKey) -> bool {
         self.0.binary_search(&key).is_ok()
     }
 
-    /// The voter with this id, whatever its directory.
+    /// Returns the voter with the given node ID, regardless of its directory ID.
     #[must_use]
     pub fn get(&self, voter: ProcessId) -> Option<VoterKey> {
         self.0.iter().find(|key| key.voter == voter).copied()
     }
 
-    /// Adds a voter, or replaces the one with the same id.
+    /// Returns a copy of the set with `key` added, replacing any voter with the same node ID.
     #[must_use]
     pub fn with(&self, key: VoterKey) -> Self {
         let mut voters = self.without(key.voter).0;
@@ -69,13 +68,13 @@ impl VoterSet {
         Self(voters)
     }
 
-    /// Removes the voter with this id.
+    /// Returns a copy of the set without the given voter.
     #[must_use]
     pub fn without(&self, voter: ProcessId) -> Self {
         Self(self.iter().filter(|key| key.voter != voter).collect())
     }
 
-    /// The control record of the set.
+    /// Encodes the set as a control record.
     #[must_use]
     pub(super) fn record(&self) -> ControlRecord {
         let of = |key: &VoterKey| ControlVoter {
@@ -85,7 +84,7 @@ impl VoterSet {
         ControlRecord::Voters { voters: self.0.iter().map(of).collect() }
     }
 
-    /// Decodes a control record. Errors: [`StorageError::Corrupt`] for a node id that no server has.
+    /// Decodes the voters in a control record. Returns [`StorageError::Corrupt`] if a node ID is out of range.
     pub(super) fn of_record(voters: &[ControlVoter]) -> Result<Self, StorageError> {
         let of = |voter: &ControlVoter| Ok(VoterKey { voter: server(voter.id)?, directory: voter.directory.map(DirectoryId) });
         let mut voters: Vec<VoterKey> = voters.iter().map(of).collect::<Result<_, StorageError>>()?;
@@ -94,12 +93,12 @@ impl VoterSet {
     }
 }
 
-/// A set of voters, and from where it is in force.
+/// A voter set and the log position at which it takes effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct VoterEntry {
-    /// The offset of its record; 0 for the initial set.
+    /// The offset of the voter set's record, or 0 for the initial set.
     pub offset: Offset,
-    /// The leader epoch of its record.
+    /// The leader epoch of the voter set's record.
     pub epoch: LeaderEpoch,
     pub voters: VoterSet,
 }
@@ -109,50 +108,50 @@ impl VoterEntry {
         Self { offset: Offset::ZERO, epoch: LeaderEpoch::ZERO, voters }
     }
 
-    /// The set, for events.
+    /// Converts the voter set to the form used in events.
     pub(super) fn facts(&self) -> VoterSetFacts {
         VoterSetFacts { offset: self.offset, epoch: self.epoch, voters: self.voters.0.clone() }
     }
 }
 
-/// The sets in the order of their offsets. The last is in force.
+/// The history of voter sets, in offset order. The last set is currently in effect.
 #[derive(Clone, Debug)]
 pub(super) struct VoterHistory {
     entries: Vec<Arc<VoterEntry>>,
 }
 
 impl VoterHistory {
-    /// Starts with the set that is in force at the log start offset.
+    /// Creates a history that starts with the voter set in effect at the log start offset.
     pub(super) fn new(first: VoterEntry) -> Self {
         Self { entries: vec![Arc::new(first)] }
     }
 
-    /// The set in force.
+    /// Returns the voter set that is currently in effect.
     pub(super) fn latest(&self) -> &Arc<VoterEntry> {
-        self.entries.last().expect("a history begins with a set and never loses its first")
+        self.entries.last().expect("the voter history is never empty")
     }
 
-    /// The set that was in force below `end`.
+    /// Returns the voter set that was in effect just before offset `end`.
     pub(super) fn at(&self, end: Offset) -> &Arc<VoterEntry> {
         let below = self.entries.iter().rev().find(|entry| entry.offset < end);
-        below.or(self.entries.first()).expect("a history begins with a set and never loses its first")
+        below.or(self.entries.first()).expect("the voter history is never empty")
     }
 
     pub(super) fn push(&mut self, entry: VoterEntry) {
-        assert!(entry.offset >= self.latest().offset, "sets follow each other in the log");
+        assert!(entry.offset >= self.latest().offset, "voter sets must be added in offset order");
         self.entries.push(Arc::new(entry));
     }
 
-    /// The log was truncated: removes the sets at or after `end`.
+    /// Removes the voter sets at or after `end` when the log is truncated.
     pub(super) fn truncate(&mut self, end: Offset) {
         while self.entries.len() > 1 && self.latest().offset >= end {
             self.entries.pop();
         }
     }
 
-    /// Forgets the sets that were replaced before `start`.
+    /// Discards the voter sets that were superseded before `start`.
     pub(super) fn trim(&mut self, start: Offset) {
-        // The last set before `start` is still in force there, so it stays.
+        // Keep the last voter set before `start`, because that set is still in effect at `start`.
         while self.entries.get(1).is_some_and(|next| next.offset < start) {
             self.entries.remove(0);
         }
