@@ -1,4 +1,4 @@
-//! A served cluster whose applications are watched, for `tribunal test`.
+//! Monitors the applications that use a served cluster, for `tribunal test`.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,35 +17,36 @@ use tribunal::trace::TraceError;
 use crate::host::Host;
 use crate::security::refusals::Refusals;
 
-/// What is seen of the applications of a cluster.
+/// The observed behavior of a cluster's applications.
 #[derive(Debug, Default)]
 pub struct Seen {
     pub applications: Applications,
     pub refusals: Refusals,
-    /// The trace had no room for the later part of the run.
+    /// Whether the trace reached its size limit before the run ended.
     pub is_cut_short: bool,
-    /// The `client.id`s of the programs with an open connection, since the command has ended.
+    /// The `client.id` of each application that is still connected, or `None` until the command under test has exited.
     pub connected: Option<BTreeSet<String>>,
 }
 
 impl Seen {
-    /// From now on faults test nothing, and the clients that are still connected are looked for.
+    /// Records that the command has exited. Later faults no longer test anything, and clients that remain connected are tracked.
     pub fn end_of_command(&mut self) {
         self.applications.end();
         self.connected = Some(BTreeSet::new());
     }
 }
 
-/// A host whose cluster is watched.
+/// A host that monitors its cluster's applications.
 pub struct Watched {
     host: Host,
     seen: Rc<RefCell<Seen>>,
-    /// The applications that have a process and have not connected: a scenario may name one that never comes.
+    /// The applications that have a simulated process but have not connected yet. A scenario may name an application that never
+    /// connects.
     expected: BTreeMap<ProcessId, String>,
 }
 
 impl Watched {
-    /// Returns the host with what is seen.
+    /// Wraps a host and returns it together with a shared handle to the observations.
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Seen>>) {
         let seen = Rc::<RefCell<Seen>>::default();

@@ -1,4 +1,4 @@
-//! What a request of a client asks the simulated brokers for, and how their answers become its answer.
+//! Maps a client request to requests for the simulated broker, and maps the broker's responses back to one client response.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -10,36 +10,36 @@ use crate::cluster::BrokerCluster;
 use crate::security::vault::Vault;
 use crate::sessions::FetchSessions;
 
-/// How a request goes on.
+/// The next step in handling a client request.
 pub(crate) enum CallPlan {
-    /// The body of the answer.
+    /// Sends this response body to the client.
     Answer(Vec<u8>),
-    /// Asks the broker for all of these in order, and goes on with the answers.
+    /// Sends these requests to the broker in order, then continues with their responses.
     Ask(Vec<Request>, Finish),
-    /// Sends a request that has no answer.
+    /// Sends the broker a request that has no response.
     Tell(Request),
     /// Closes the connection.
     Close,
 }
 
-/// Gets an answer for each request, in their order.
+/// A continuation that receives one response per request, in request order.
 pub(crate) type Finish = Box<dyn FnOnce(Vec<Response>, &BrokerCluster<'_>) -> CallPlan>;
 
-/// The request of a client, besides its body.
+/// The context of a client request: everything except the request body.
 pub(crate) struct ClientCall<'c> {
     pub at: Version,
-    /// `client.id`
+    /// The `client.id` from the request header.
     pub client: &'c str,
     pub cluster: BrokerCluster<'c>,
-    /// The most bytes of records in an answer.
+    /// The maximum number of record bytes in a response.
     pub fetch_max: u32,
     pub vault: &'c Vault,
-    /// Those of the broker.
+    /// The broker's fetch sessions.
     pub sessions: &'c Rc<RefCell<FetchSessions>>,
 }
 
 impl CallPlan {
-    /// Whether it is one request of this API.
+    /// Returns whether the plan consists of exactly one request for this API.
     pub fn is_request_of(&self, key: i16) -> bool {
         match self {
             Self::Ask(requests, _) => matches!(&requests[..], [request] if i16::from(request.api() as u8) == key),
@@ -54,7 +54,7 @@ impl CallPlan {
         Self::Answer(bytes)
     }
 
-    /// Asks for one thing. `finish` gets the answer.
+    /// Sends one request to the broker and passes the response to `finish`.
     pub fn ask<T: ResponseOf + 'static>(
         request: impl Into<Request>,
         finish: impl FnOnce(T, &BrokerCluster<'_>) -> Self + 'static,
@@ -66,7 +66,7 @@ impl CallPlan {
         Self::Ask(vec![request.into()], Box::new(finish))
     }
 
-    /// Asks for several things of one kind.
+    /// Sends several requests of the same type to the broker and passes the responses to `finish`.
     pub fn ask_all<T: ResponseOf + 'static>(
         requests: Vec<Request>,
         finish: impl FnOnce(Vec<T>, &BrokerCluster<'_>) -> Self + 'static,

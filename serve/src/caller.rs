@@ -1,15 +1,15 @@
-//! The way from other threads to the host: they wake it, and it tells them what users should know.
+//! Communication between the host and other threads. Other threads wake the host, and the host passes them messages for the user.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use mio::Waker;
 
-/// What waits for a call.
+/// The thread that a [`Caller`] wakes.
 #[derive(Debug)]
 enum Sleeper {
     Host(Waker),
-    /// A thread without sockets, in [`std::thread::park`].
+    /// A thread that has no sockets and waits in [`std::thread::park`].
     Parked(std::thread::Thread),
 }
 
@@ -27,7 +27,7 @@ impl Caller {
         Self::of(Sleeper::Host(waker))
     }
 
-    /// Wakes this thread when it is parked: one that looks after clusters on other threads.
+    /// Creates a caller that unparks the current thread, for a thread that supervises clusters running on other threads.
     #[must_use]
     pub fn of_this_thread() -> Self {
         Self::of(Sleeper::Parked(std::thread::current()))
@@ -41,28 +41,28 @@ impl Caller {
         self.is_calling.load(Ordering::Relaxed)
     }
 
-    /// Ends [`Live::serve`](tribunal::live::Live::serve).
+    /// Makes [`Live::serve`](tribunal::live::Live::serve) return.
     pub fn call(&self) {
         self.is_calling.store(true, Ordering::Relaxed);
         match &*self.sleeper {
-            // The host looks at the flag at least ten times a second, so a lost call is only late.
+            // The host checks the flag at least ten times per second, so a lost wakeup only causes a delay.
             Sleeper::Host(waker) => drop(waker.wake()),
             Sleeper::Parked(thread) => thread.unpark(),
         }
     }
 
-    /// To be called before what the call was for is looked at.
+    /// Clears the wakeup flag. Call this method before checking for pending work.
     pub fn hear(&self) {
         self.is_calling.store(false, Ordering::Relaxed);
     }
 
-    /// What users should know about their clients, since the last call of this function.
+    /// Returns the diagnostics about clients that have accumulated since the last call.
     #[must_use]
     pub fn take_notes(&self) -> Vec<String> {
         std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// The kinds of requests that were refused since the last call of this function, each once for a client.
+    /// Returns the rejections since the last call. Each kind of rejection is reported once per client.
     #[must_use]
     pub fn take_refusals(&self) -> Vec<String> {
         std::mem::take(&mut self.refusals.lock().unwrap_or_else(PoisonError::into_inner))
@@ -75,7 +75,7 @@ impl Caller {
 
     pub(crate) fn note(&self, text: String) {
         let mut notes = self.notes.lock().unwrap_or_else(PoisonError::into_inner);
-        // Clients repeat their mistakes.
+        // Clients tend to repeat the same error, so skip duplicate messages.
         if !notes.contains(&text) {
             notes.push(text);
             self.call();

@@ -1,4 +1,4 @@
-//! What a broker knows that a translation needs: the names and ids of topics, its configuration, and the addresses of all brokers.
+//! The broker state that request handlers need: topic names and IDs, the broker's configuration, and the addresses of all brokers.
 
 use std::net::IpAddr;
 
@@ -17,7 +17,7 @@ use tribunal_wire::Uuid;
 use crate::endpoints::Endpoints;
 use crate::limits::HostSettings;
 
-/// The cluster as the broker sees it that a request came to.
+/// The cluster as seen by the broker that received a request.
 #[derive(Clone, Copy)]
 pub(crate) struct BrokerCluster<'w> {
     pub me: BrokerId,
@@ -25,26 +25,27 @@ pub(crate) struct BrokerCluster<'w> {
     pub config: &'w BrokerConfig,
     setup: &'w NodeSetup,
     pub variants: &'w Variants,
-    /// What the broker's file says: its own configuration, and the defaults of topics.
+    /// The broker's static configuration and the topic defaults from its configuration file.
     pub file: (&'w BrokerConfig, &'w TopicConfig),
     replicas: &'w Partitions,
-    /// The keys of sockets in the broker's file.
+    /// The socket settings from the broker's configuration file.
     pub host: &'w HostSettings,
     endpoints: &'w Endpoints,
-    /// The address at which the client has reached us.
+    /// The local address that the client connected to.
     local: IpAddr,
-    /// `None` in a cluster without security.
+    /// The client's identity, or `None` if the cluster has no security.
     pub client: Option<&'w Identity>,
 }
 
-/// Kafka's topic ids are random; here they are this and the number of the topic.
+/// Kafka's topic IDs are random, but a simulated topic ID is this prefix followed by the topic's number.
 const TOPIC_ID_PREFIX: [u8; 12] = *b"Tribunal\0\0\0\0";
 
-/// How long a broker tries to reach a controller for a client, whatever time the client gives the controller. So without one its calls end
-/// with `default.api.timeout.ms`. Source: `BrokerServer` (`retryTimeoutMs`).
+/// How long a broker tries to forward a client's request to a controller, regardless of the timeout in the request. If no
+/// controller is reachable, the client's call therefore fails after `default.api.timeout.ms`. Source: `BrokerServer`
+/// (`retryTimeoutMs`).
 pub(crate) const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Kafka's codes for errors that only translations find.
+/// Kafka error codes that only this crate's request handlers return.
 pub(crate) mod code {
     pub const NONE: i16 = 0;
     pub const REPLICA_NOT_AVAILABLE: i16 = 9;
@@ -62,7 +63,7 @@ pub(crate) mod code {
 }
 
 impl<'w> BrokerCluster<'w> {
-    /// `None` while the broker is down.
+    /// Returns a broker's view of the cluster, or `None` if the broker is down.
     pub fn seen_by(
         broker: BrokerId,
         world: &'w World,
@@ -77,12 +78,12 @@ impl<'w> BrokerCluster<'w> {
         Some(Self { me: broker, image, config, setup, variants, file, replicas, host, endpoints, local, client })
     }
 
-    /// What the controller would answer, for requests that are only to be validated.
+    /// Computes the controller's response without applying any change, for validate-only requests.
     pub fn preview<T>(&self, ask: impl FnOnce(&Preview<'_>) -> T) -> T {
         ask(&Preview { image: self.image, setup: &self.setup.of_controller() })
     }
 
-    /// The host and the port of a broker, as clients are told.
+    /// Returns a broker's advertised host and port.
     pub fn address(&self, broker: BrokerId) -> (String, i32) {
         let (host, port) = self.endpoints.advertised(broker, self.local);
         (host, i32::from(port))
@@ -92,7 +93,8 @@ impl<'w> BrokerCluster<'w> {
         self.image.broker(broker)?.rack.as_deref().cloned()
     }
 
-    /// The topic of a request, which has a name or, in newer versions, an id. Errors: UNKNOWN_TOPIC_OR_PARTITION, UNKNOWN_TOPIC_ID.
+    /// Resolves a topic by name or, in newer request versions, by ID. Returns UNKNOWN_TOPIC_OR_PARTITION or UNKNOWN_TOPIC_ID if the
+    /// topic does not exist.
     pub fn topic(&self, name: &str, id: Uuid) -> Result<TopicId, ErrorCode> {
         if id == Uuid::default() {
             self.image.topic_by_name(name).map(|topic| topic.id).ok_or(ErrorCode::UnknownTopicOrPartition)
@@ -105,8 +107,8 @@ impl<'w> BrokerCluster<'w> {
         self.partition_to(Operation::Describe, name, id, index)
     }
 
-    /// The same for a request that needs this right. The broker judges the topics that exist; of one that does not, a client without
-    /// the right must not learn that.
+    /// Resolves a partition for a request that requires permission for `operation`. The broker authorizes access to existing
+    /// topics. Missing topics are authorized here, so that an unauthorized client cannot learn whether a topic exists.
     pub fn partition_to(&self, operation: Operation, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
         let topic = self.topic(name, id);
         if id == Uuid::default() && (topic.is_err() || index < 0) {
@@ -117,28 +119,29 @@ impl<'w> BrokerCluster<'w> {
         Ok(TopicPartition::new(topic, PartitionIndex(index)))
     }
 
-    /// The last stable offset of a partition that this broker has. The model has it only in the answers to readers that need it.
+    /// Returns the last stable offset of a partition on this broker. The model's responses include this offset only for consumers
+    /// that need it.
     pub fn last_stable_offset(&self, partition: TopicPartition) -> Option<Offset> {
         self.replicas.get(partition).map(Partition::last_stable_offset)
     }
 
-    /// The configuration of a topic, if this broker has the partition.
+    /// Returns the topic's configuration if this broker hosts the partition.
     pub fn topic_config(&self, partition: TopicPartition) -> Option<&TopicConfig> {
         self.replicas.get(partition).map(|replica| replica.log().config())
     }
 
-    /// The replicas on this broker, in order.
+    /// Returns the replicas on this broker in partition order.
     pub fn replicas(&self) -> impl Iterator<Item = &Partition> {
         self.replicas.iter()
     }
 
-    /// The name of a topic; empty if it was deleted.
+    /// Returns a topic's name, or an empty string if the topic was deleted.
     pub fn name(&self, topic: TopicId) -> String {
         self.image.topic(topic).map(|topic| topic.name.clone()).unwrap_or_default()
     }
 }
 
-/// The id of a topic for clients.
+/// Returns the UUID that clients see for a topic.
 pub(crate) fn uuid_of(topic: TopicId) -> Uuid {
     let mut id = [0; 16];
     for (target, byte) in id.iter_mut().zip(TOPIC_ID_PREFIX.into_iter().chain(topic.0.to_be_bytes())) {
@@ -147,18 +150,18 @@ pub(crate) fn uuid_of(topic: TopicId) -> Uuid {
     Uuid(id)
 }
 
-/// The topic with this id, if it can be one of ours.
+/// Converts a UUID back into a topic ID, or returns `None` if the simulator cannot have issued the UUID.
 pub(crate) fn topic_of(id: Uuid) -> Option<TopicId> {
     let number = id.0.strip_prefix(&TOPIC_ID_PREFIX)?;
     number.try_into().ok().map(|number| TopicId(u32::from_be_bytes(number)))
 }
 
-/// Kafka's number for an error, and 0 for none.
+/// Returns Kafka's numeric code for an error, or 0 if there is no error.
 pub(crate) fn number_of(error: Option<ErrorCode>) -> i16 {
     error.map_or(code::NONE, ErrorCode::number)
 }
 
-/// Numbers of the model as the wire has them. What does not fit is as large as possible.
+/// Converts the model's numeric types to their wire types. Values that do not fit saturate at the maximum.
 pub(crate) trait OnWire {
     type Number;
     fn on_wire(self) -> Self::Number;
@@ -192,17 +195,17 @@ impl OnWire for PartitionIndex {
     }
 }
 
-/// An epoch of a request; -1 stands for none.
+/// Converts a leader epoch from a request, where -1 means no epoch.
 pub(crate) fn epoch_of(number: i32) -> Option<LeaderEpoch> {
     u32::try_from(number).ok().map(LeaderEpoch)
 }
 
-/// An offset of a request; negative ones stand for none.
+/// Converts an offset from a request, or returns `None` if the offset is negative.
 pub(crate) fn offset_of(number: i64) -> Option<Offset> {
     u64::try_from(number).ok().map(Offset)
 }
 
-/// A time of a request in ms; negative ones are no time.
+/// Converts a duration in milliseconds from a request. Negative values become zero.
 pub(crate) fn millis_of(number: i32) -> Duration {
     Duration::from_millis(u64::try_from(number).unwrap_or(0))
 }

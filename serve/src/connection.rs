@@ -1,6 +1,6 @@
-//! A socket of a client: its buffers, and the request that it waits for.
+//! A client connection, with its buffers and its in-flight request.
 //!
-//! As in Kafka, the next request of a connection is read when the one before has its answer, and that has left.
+//! As in Kafka, the next request on a connection is not read until the previous response has been sent.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, Read as _, Write as _};
@@ -22,75 +22,76 @@ use crate::recording::OpenSends;
 use crate::security::sasl::Sasl;
 use crate::security::tls::{self, Tls};
 
-/// The length of a frame in front of it.
+/// The size of a frame's length prefix, in bytes.
 const LENGTH_BYTES: usize = 4;
-/// How much is read from a socket at once.
+/// The maximum number of bytes per socket read.
 const READ_BYTES: usize = 1 << 18;
 
-/// What the header of an answer depends on.
+/// The information needed to build a response header.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Address {
     pub correlation_id: i32,
-    /// The header has tagged fields.
+    /// Whether the header has tagged fields.
     pub is_flexible: bool,
-    /// It has none: it is a bare message of SASL.
+    /// Whether the response is a raw SASL token, which has no header.
     pub is_bare: bool,
 }
 
-/// A request that is being served.
+/// An in-flight client request.
 pub(crate) struct Pending {
     pub address: Address,
-    /// How many answers of the broker are missing.
+    /// The number of broker responses that are still outstanding.
     pub missing: usize,
     pub responses: Vec<Response>,
     pub finish: Finish,
-    /// The records of a Produce, for the trace.
+    /// The records of a Produce request, kept for the trace.
     pub sends: Option<OpenSends>,
 }
 
 pub(crate) struct ClientConnection {
     pub socket: TcpStream,
     pub broker: BrokerId,
-    /// The address at which the client has reached us.
+    /// The local address that the client connected to.
     pub local: IpAddr,
-    /// The client's own.
+    /// The client's address.
     pub peer: IpAddr,
-    /// When something was last read or written.
+    /// The time of the last read or write.
     pub last_used: Instant,
-    /// The process of its application, from the first request on.
+    /// The simulated process that represents the client's application. The first request sets this field.
     pub client: ProcessId,
-    /// In the world; it is opened with the first request.
+    /// The corresponding simulated connection, which the first request opens.
     pub number: Option<ConnectionNumber>,
     pub pending: Option<Pending>,
-    /// A request whose application has no process yet.
+    /// A request that is waiting for its application to be assigned a simulated process.
     pub parked: Option<Bytes>,
-    /// The world knows the present call only by parts, and is told of its end, see `World::begin_call`.
+    /// Whether the current request was translated into other requests, so that the simulator must be notified when it completes.
+    /// See `World::begin_call`.
     pub is_in_parts: bool,
     pub tls: Option<Tls>,
-    /// On a port with SASL.
+    /// The SASL state, if the port uses SASL.
     pub sasl: Option<Sasl>,
-    /// Who the client is, in a cluster with security.
+    /// The client's identity, if the cluster has security enabled.
     pub identity: Option<Arc<Identity>>,
-    /// The body of the answer for the case that the broker refuses the login.
+    /// The response body to send if the broker rejects the authentication.
     pub login_failure: Option<Vec<u8>>,
     input: BytesMut,
     output: VecDeque<Bytes>,
-    /// Whether the socket may have more to read. It says so only once.
+    /// Whether the socket may have more data. Readiness is edge-triggered, so the flag must be remembered.
     pub is_readable: bool,
 }
 
-/// Why a connection ends.
+/// The reason why a connection is closed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The client has closed it, or it was lost.
+    /// The client closed the connection, or the connection was lost.
     Gone,
-    /// The first bytes are those of another protocol.
+    /// The first bytes belong to another protocol.
     NotKafka(&'static str),
-    /// The API is not served, or not in this version.
+    /// The API or its version is not supported.
     NotServed { key: i16, version: i16, client: String },
-    /// A handshake of TLS or SASL has failed, since the client does this.
+    /// The TLS or SASL handshake failed. The string describes what the client did.
     Insecure(String),
-    /// The frame is too long, or no request.
+    /// The frame is too large or is not a valid request.
     Refused,
 }
 
@@ -123,22 +124,22 @@ impl ClientConnection {
         }
     }
 
-    /// The bytes that it has received and not served.
+    /// Returns the number of bytes that have been received but not yet processed.
     pub fn buffered(&self) -> usize {
         self.input.len()
     }
 
-    /// The bytes of answers that it has not taken yet.
+    /// Returns the number of response bytes that have not been written to the socket yet.
     pub fn unsent(&self) -> usize {
         self.output.iter().map(Bytes::len).sum()
     }
 
-    /// Whether the next request can be served.
+    /// Returns whether the connection is ready for its next request.
     pub fn is_idle(&self) -> bool {
         self.pending.is_none() && self.parked.is_none() && self.output.is_empty()
     }
 
-    /// The next whole request, if it has arrived. `scratch` is a buffer of any content.
+    /// Returns the next request if it has fully arrived. `scratch` is a reusable read buffer.
     pub fn next_frame(&mut self, scratch: &mut Vec<u8>, frame_max: usize) -> Result<Option<Bytes>, End> {
         scratch.resize(READ_BYTES, 0);
         loop {
@@ -169,7 +170,7 @@ impl ClientConnection {
         let Some(length) = usize::try_from(length).ok().filter(|length| *length <= frame_max) else {
             return Err(other_protocol(&self.input).map_or(End::Refused, End::NotKafka));
         };
-        // Judged before the rest has arrived, so that a length of random bytes does not keep a connection and its buffer.
+        // Check the header before the body arrives, so that a garbage length cannot tie up a connection and its buffer.
         let body = self.input.get(LENGTH_BYTES..).unwrap_or_default();
         if let Some((key, version)) = RequestHeader::peek(body)
             && served(key, version) == ServedApi::No
@@ -184,7 +185,7 @@ impl ClientConnection {
         Ok(Some(self.input.split_to(length).freeze()))
     }
 
-    /// Sends an answer, as far as the socket takes it now.
+    /// Queues a response and writes as much of it as the socket accepts without blocking.
     pub fn answer(&mut self, address: Address, body: Vec<u8>) -> Result<(), End> {
         let header = if address.is_bare { Bytes::new() } else { response_header(address.correlation_id, address.is_flexible) };
         let length = i32::try_from(header.len() + body.len()).map_err(|_| End::Refused)?;
@@ -222,13 +223,13 @@ impl ClientConnection {
         }
     }
 
-    /// Whether the client has closed its end and nothing is left to read.
+    /// Returns whether the client has closed its end and no data remains to be read.
     pub fn has_ended(&self) -> bool {
         matches!(self.socket.peek(&mut [0]), Ok(0))
     }
 }
 
-/// The `client.id` in the header of a request; empty if it has none, or has not arrived yet.
+/// Returns the `client.id` from a request header, or an empty string if the ID is missing or has not arrived yet.
 fn client_of(request: &[u8]) -> String {
     const BEFORE_ID: usize = 8;
     let id = request.get(BEFORE_ID..).and_then(|rest| {
@@ -238,9 +239,9 @@ fn client_of(request: &[u8]) -> String {
     id.map(|id| String::from_utf8_lossy(id).into_owned()).unwrap_or_default()
 }
 
-/// The protocol that a client speaks by mistake.
+/// Detects a client that is using TLS or HTTP by mistake, and returns the protocol's name.
 fn other_protocol(input: &[u8]) -> Option<&'static str> {
-    // A TLS record: a handshake of version 3.x.
+    // These bytes start a TLS handshake record of version 3.x.
     if input.starts_with(&[22, 3]) {
         return Some("TLS");
     }

@@ -1,18 +1,18 @@
-//! Kafka's own definitions of the configuration keys of brokers and topics: types, defaults and valid values.
+//! Kafka's definitions of the broker and topic configuration keys, including types, defaults and valid values.
 //!
-//! The model knows the keys that have an effect. Clients want all of them, with Kafka's types, and Kafka's words for a value that is not
-//! valid. The table is that of [`known`].
+//! The model only knows the keys that affect the simulation. Clients expect every key, with Kafka's types and Kafka's error
+//! messages for invalid values. The definitions come from the table in [`known`].
 
 use tribunal::config::{Owner, known};
 
 const DOCUMENTATION: &str = include_str!("../data/kafka-config/4.3.0-documentation.tsv");
 
-/// What Kafka says about a key.
+/// Returns Kafka's documentation for a key.
 pub(crate) fn documentation(owner: Owner, name: &str) -> Option<String> {
     documented(owner, name).map(|(_, text)| text.replace("\\n", "\n").replace("\\\\", "\\"))
 }
 
-/// Whether a broker takes another value only at its start.
+/// Returns whether changing the key requires a broker restart.
 pub(crate) fn is_fixed(owner: Owner, name: &str) -> bool {
     documented(owner, name).is_some_and(|(is_fixed, _)| is_fixed)
 }
@@ -26,19 +26,19 @@ fn documented(owner: Owner, name: &str) -> Option<(bool, &'static str)> {
     })
 }
 
-/// A key as Kafka defines it.
+/// Kafka's definition of a configuration key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Definition {
     pub name: &'static str,
-    /// The type in lower case: `long`, `list`.
+    /// The type in lowercase, such as `long` or `list`.
     kind: &'static str,
-    /// `None` is Kafka's null.
+    /// The default value. `None` represents Kafka's null.
     pub default: Option<&'static str>,
-    /// The valid values as their validator prints them: `[1,...]`, `[0,...,1]`, `[compact, delete]`, or `-`.
+    /// The valid values as Kafka's validator prints them: `[1,...]`, `[0,...,1]`, `[compact, delete]`, or `-`.
     range: &'static str,
 }
 
-/// The keys of an owner by name, without the internal ones, which a broker does not list.
+/// Returns the broker or topic keys sorted by name. Internal keys are omitted, because a broker does not list them.
 pub(crate) fn of(owner: Owner) -> impl Iterator<Item = Definition> {
     known::rows(owner).filter(|row| row.is_defined() && !row.is_internal).map(
         |known::Row { name, kind, default, range, .. }| {
@@ -57,7 +57,7 @@ pub(crate) fn find(owner: Owner, name: &str) -> Option<Definition> {
 }
 
 impl Definition {
-    /// Kafka's number for the type in DescribeConfigs.
+    /// Returns the code that DescribeConfigs uses for the key's type.
     pub fn kind_number(&self) -> i8 {
         match self.kind {
             "boolean" => 1,
@@ -73,12 +73,13 @@ impl Definition {
         }
     }
 
-    /// A value that is never told.
+    /// Returns whether the key's value must be hidden from clients.
     pub fn is_sensitive(&self) -> bool {
         self.kind == "password"
     }
 
-    /// What Kafka says to a value that it refuses; `None` if nothing speaks against it. Source: `ConfigDef.parseType` and its validators.
+    /// Returns Kafka's error message for an invalid value, or `None` if the value is valid. Source: `ConfigDef.parseType` and its
+    /// validators.
     pub fn refusal(&self, value: &str) -> Option<String> {
         let (value, why) = match self.kind {
             "boolean" if !matches!(value.to_ascii_lowercase().as_str(), "true" | "false") => {
@@ -86,7 +87,7 @@ impl Definition {
             }
             "int" | "short" | "long" | "double" => (value, self.number_refusal(value)?),
             "string" => (value, self.word_refusal(value)?),
-            // The validator of a list names the item at fault.
+            // For a list, the error message names the invalid item.
             "list" => value.split(',').map(str::trim).find_map(|item| Some((item, self.word_refusal(item)?)))?,
             _ => return None,
         };

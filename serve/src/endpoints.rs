@@ -1,4 +1,4 @@
-//! The addresses of the brokers: on which they listen, and which clients are told.
+//! The brokers' listen addresses and advertised addresses.
 
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::str::FromStr;
@@ -6,21 +6,24 @@ use std::str::FromStr;
 use thiserror::Error;
 use tribunal::ids::BrokerId;
 
-/// Why the brokers cannot have their addresses.
+/// An error in assigning addresses to the brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum AddressError {
-    #[error("`{host}` is no address of this machine: {why}")]
+    #[error("`{host}` is not an address of this machine: {why}")]
     Unresolved { host: String, why: String },
-    #[error("{brokers} brokers from port {port} on would need ports above 65535")]
+    #[error("{brokers} brokers starting at port {port} would need ports above 65535")]
     TooFewPorts { port: u16, brokers: u16 },
-    #[error("{given} addresses cannot be those of {brokers} brokers: give the first one's, or one for each")]
+    #[error("got {given} addresses for {brokers} brokers: specify either the first broker's address or one address per \
+     broker")]
     OtherCount { given: usize, brokers: u16 },
-    #[error("the port {address} cannot be opened: {why}")]
+    #[error("port {address} cannot be opened: {why}")]
     Taken { address: SocketAddr, why: String },
 }
 
-/// The addresses that clients are told instead of those on which the brokers listen, as behind a proxy or the port mapping of a container:
-/// that of the first broker, whose port the others' follow, or one for each, with commas.
+/// The addresses to advertise to clients instead of the listen addresses, for use behind a proxy or a container's port mapping.
+///
+/// The text form is either the first broker's address, with the other brokers on consecutive ports, or a comma-separated list with
+/// one address per broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Advertised(Vec<(String, u16)>);
 
@@ -33,38 +36,43 @@ impl FromStr for Advertised {
             let port = port.parse().ok().filter(|port| *port > 0)?;
             (!host.is_empty() && !host.contains(char::is_whitespace)).then(|| (host.to_owned(), port))
         };
-        let read = |item: &str| address(item).ok_or_else(|| format!("`{item}` is no address such as localhost:9092"));
+        let read = |item: &str| address(item).ok_or_else(|| format!("invalid address `{item}`: expected a host and port, such as localhost:9092"));
         text.split(',').map(read).collect::<Result<_, _>>().map(Self)
     }
 }
 
-/// One address, and a port for each broker.
+/// The address that all brokers listen on, and one port per broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoints {
-    /// As it was given; clients are told this.
+    /// The host name as the user specified it, which is advertised to clients.
     host: String,
     ip: IpAddr,
-    /// By broker id, from 1. A port of 0 is any free one, which is known when the broker listens.
+    /// The ports in broker ID order, starting at broker 1. Port 0 requests any free port and is replaced once the broker is
+    /// listening.
     ports: Vec<u16>,
-    /// What clients are told, by broker id, from 1; empty for the addresses on which the brokers listen.
+    /// The advertised addresses in broker ID order, starting at broker 1. If the list is empty, the listen addresses are
+    /// advertised.
     told: Vec<(String, u16)>,
 }
 
 impl Endpoints {
-    /// The brokers have the ports from `first_port` on; with 0 each has any free one. Errors: the name is not resolved, or there are too
-    /// few ports.
+    /// Assigns consecutive ports starting at `first_port`. If `first_port` is 0, each broker gets any free port.
+    ///
+    /// Returns an error if the host name cannot be resolved or the ports would exceed 65535.
     pub fn new(host: &str, first_port: u16, brokers: u16) -> Result<Self, AddressError> {
         if first_port.checked_add(brokers.saturating_sub(1)).is_none() {
             return Err(AddressError::TooFewPorts { port: first_port, brokers });
         }
         let unresolved = |why: String| AddressError::Unresolved { host: host.to_owned(), why };
         let mut found = (host, first_port).to_socket_addrs().map_err(|why| unresolved(why.to_string()))?;
-        let ip = found.next().ok_or_else(|| unresolved("the name has no address".to_owned()))?.ip();
+        let ip = found.next().ok_or_else(|| unresolved("the name does not resolve to any address".to_owned()))?.ip();
         let ports = (0..brokers).map(|index| if first_port == 0 { 0 } else { first_port + index }).collect();
         Ok(Self { host: host.to_owned(), ip, ports, told: Vec::new() })
     }
 
-    /// Lets clients be told other addresses. Errors: there are neither one nor as many as brokers, or they need ports above 65535.
+    /// Sets the advertised addresses.
+    ///
+    /// Returns an error unless there is exactly one address or one address per broker, or if the ports would exceed 65535.
     pub fn advertise(mut self, Advertised(told): &Advertised) -> Result<Self, AddressError> {
         let brokers = u16::try_from(self.ports.len()).unwrap_or(u16::MAX);
         self.told = match told.as_slice() {
@@ -80,26 +88,26 @@ impl Endpoints {
         Ok(self)
     }
 
-    /// A broker listens at this port.
+    /// Records the port that a broker is listening on.
     pub(crate) fn set_port(&mut self, broker: BrokerId, port: u16) {
         if let Some(known) = usize::from(broker.0).checked_sub(1).and_then(|index| self.ports.get_mut(index)) {
             *known = port;
         }
     }
 
-    /// Whether other machines can connect.
+    /// Returns whether other machines can connect to the brokers.
     #[must_use]
     pub fn is_public(&self) -> bool {
         !self.ip.is_loopback()
     }
 
-    /// On which address a broker listens.
+    /// Returns the address that a broker listens on.
     #[must_use]
     pub fn listener(&self, broker: BrokerId) -> SocketAddr {
         SocketAddr::new(self.ip, self.port(broker))
     }
 
-    /// `bootstrap.servers` for all brokers.
+    /// Returns a `bootstrap.servers` value that lists the given brokers.
     #[must_use]
     pub fn bootstrap(&self, brokers: impl Iterator<Item = BrokerId>) -> String {
         let shown = if self.ip.is_unspecified() { "localhost" } else { &self.host };
@@ -111,7 +119,7 @@ impl Endpoints {
         all.join(",")
     }
 
-    /// The names and addresses by which clients may reach the brokers, for their certificates.
+    /// Returns the host names and addresses that the brokers' certificates must cover.
     pub(crate) fn names(&self) -> Vec<String> {
         let own = ["localhost", "127.0.0.1", "::1", &self.host]
             .into_iter()
@@ -121,8 +129,8 @@ impl Endpoints {
         names.into_iter().map(str::to_owned).collect()
     }
 
-    /// The address that a client is told. `local` is the one at which it has reached us: if we listen on all, it is the only one that the
-    /// client is known to reach.
+    /// Returns the address to advertise to a client. `local` is the address that the client connected to. If the brokers listen on
+    /// all interfaces, `local` is the only address that the client is known to be able to reach.
     pub(crate) fn advertised(&self, broker: BrokerId, local: IpAddr) -> (String, u16) {
         let own = || if self.ip.is_unspecified() { local.to_canonical().to_string() } else { self.host.clone() };
         self.told_of(broker).cloned().unwrap_or_else(|| (own(), self.port(broker)))

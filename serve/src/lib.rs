@@ -1,22 +1,22 @@
 //! Lets any Kafka client connect to a simulated cluster.
 //!
-//! * [`Served`]: a cluster in the process of a test.
-//! * [`open()`]: the beginning of each: brokers listen, and the session runs by the clock of the wall.
-//! * [`host`]: the sockets, the clock of the wall, and the way of requests into the world and back.
-//! * `port`, `caller`: the ports of the brokers, and the way from other threads.
-//! * `connection`: one socket: its buffers, and the request that it waits for.
-//! * `call`: what a request of a client asks the simulated brokers for, and how their answers become its answer.
-//! * `apis`: one file for each family of APIs. They translate between Kafka's messages and those of the model.
-//! * `cluster`: what a broker knows that a translation needs: names and ids of topics, the addresses of brokers.
-//! * [`security`]: SASL and TLS, with the passwords and certificates for them. `rights`: those of a call's client.
-//! * `line`: the line to another served cluster, and which applications cross it.
-//! * [`limits`]: the settings of Kafka's socket server.
-//! * `definitions`: Kafka's own types, defaults and valid values of configuration keys.
-//! * `sessions`: incremental fetch sessions (KIP-227), which the model does not have.
-//! * `recording`: the trace of a session. [`application`]: what became of the clients' records.
+//! * [`Served`] runs a cluster inside a test process.
+//! * [`open()`] opens the brokers' ports and makes a session run in real time.
+//! * [`host`] owns the sockets and the wall clock, and passes requests between clients and the simulator.
+//! * `port` manages a broker's listener, and `caller` lets other threads wake the host.
+//! * `connection` holds one socket's buffers and its in-flight request.
+//! * `call` maps a client request to simulated requests, and their responses to a client response.
+//! * `apis` translates between Kafka's messages and the model's messages, with one file per API family.
+//! * `cluster` exposes the broker state that the translation needs, such as topic names, topic IDs and broker addresses.
+//! * [`security`] implements SASL and TLS, including passwords and certificates. `rights` checks a client's permissions.
+//! * `line` models the link to another served cluster and decides which applications use it.
+//! * [`limits`] holds the settings of Kafka's socket server.
+//! * `definitions` holds Kafka's types, defaults and valid values for configuration keys.
+//! * `sessions` implements incremental fetch sessions (KIP-227), which the model lacks.
+//! * `recording` records a session's trace, and [`application`] tracks what happened to the clients' records.
 //!
-//! Invariant: one thread does it all. A machine of the cluster learns nothing of sockets, and no translation decides what only a machine
-//! may decide.
+//! Invariant: a single thread does all the work. The cluster's state machines know nothing about sockets, and the translation layer
+//! never makes a decision that belongs to a state machine.
 
 mod apis;
 pub mod application;

@@ -1,7 +1,7 @@
-//! The settings of Kafka's socket server: how long a connection may be idle, how many there may be, and how large a message is.
+//! The settings of Kafka's socket server: the idle timeout, the connection limit and the maximum message sizes.
 //!
-//! A simulated cluster has no sockets, so the model does not have these keys. Like Kafka, a broker uses what was set while it runs, else
-//! what its file says, else Kafka's default.
+//! A simulated cluster has no sockets, so the model does not include these keys. As in Kafka, a dynamic setting takes precedence
+//! over the broker's configuration file, which takes precedence over Kafka's default.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,29 +19,29 @@ const PER_IP_MAX: &str = "max.connections.per.ip";
 const REQUEST_MAX: &str = "socket.request.max.bytes";
 const FETCH_MAX: &str = "fetch.max.bytes";
 
-/// The keys that have an effect here and in no simulated run.
+/// The keys that affect a served cluster but have no effect in a purely simulated run.
 pub const HOST_KEYS: [&str; 4] = [IDLE_MAX, PER_IP_MAX, REQUEST_MAX, FETCH_MAX];
 
-/// The id of a cluster that is served alone.
+/// The cluster ID that is used when only one cluster is served.
 const CLUSTER_ID: &str = "TribunalServesTheseAAA";
 
-/// What the scenario sets for all brokers.
+/// The socket settings that the scenario applies to all brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct HostSettings {
     pub cluster_id: String,
     file: BTreeMap<&'static str, String>,
-    /// The numbers of [`HOST_KEYS`] without what is set at run time.
+    /// The values of [`HOST_KEYS`], ignoring dynamic overrides.
     numbers: [u64; 4],
 }
 
-/// The limits of one broker.
+/// The effective socket limits of one broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SocketLimits {
     pub idle: Duration,
     pub per_ip: usize,
-    /// In bytes.
+    /// The maximum request size, in bytes.
     pub request: usize,
-    /// In bytes.
+    /// The maximum Fetch response size, in bytes.
     pub fetch: u32,
 }
 
@@ -55,16 +55,16 @@ impl HostSettings {
         Self { cluster_id: CLUSTER_ID.to_owned(), file, numbers }
     }
 
-    /// The value in the broker's file.
+    /// Returns the value that the broker's configuration file sets for `key`.
     pub fn get(&self, key: &str) -> Option<&String> {
         self.file.get(key)
     }
 
-    /// `None` while the broker is down.
+    /// Returns a broker's current limits, or `None` if the broker is down.
     pub fn limits(&self, broker: BrokerId, world: &World) -> Option<SocketLimits> {
         let image = world.node(ProcessId::Broker(broker))?.broker()?.image();
         let mut numbers = self.numbers;
-        // What is set for one broker counts before what is set for all.
+        // A per-broker setting overrides the cluster-wide default.
         for resource in [ConfigResource::Cluster, ConfigResource::Broker(broker)] {
             for (key, value) in image.config_of(&resource) {
                 let known = HOST_KEYS.iter().zip(&mut numbers).find(|(name, _)| **name == key);
@@ -81,12 +81,12 @@ impl HostSettings {
     }
 }
 
-/// A negative time is none, and what is no number is no limit.
+/// Parses a limit. A negative or non-numeric value means unlimited.
 fn number(text: &str) -> u64 {
     text.trim().parse().unwrap_or(u64::MAX)
 }
 
-/// Two forms of one address are the same client.
+/// Returns whether two addresses are equal, treating an IPv4-mapped IPv6 address as its IPv4 equivalent.
 pub(crate) fn is_same(one: IpAddr, other: IpAddr) -> bool {
     one.to_canonical() == other.to_canonical()
 }

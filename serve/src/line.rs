@@ -1,24 +1,25 @@
-//! The line to another served cluster.
+//! The network link to another served cluster.
 //!
-//! Clusters do not talk to each other. What crosses the line are applications that run beside one and use the other, and a broker knows
-//! only their `client.id`. They share one process, which has the name of the other cluster: so a cut holds those that connect later, too.
+//! Clusters do not communicate directly. The link carries the traffic of applications that run next to one cluster and connect to
+//! the other, and a broker can only recognize those applications by their `client.id`. All remote applications share one process,
+//! named after the other cluster, so a network partition also affects applications that connect later.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tribunal::event::{Event, Fact, FaultFact, FaultIndex};
 
-/// What a host knows of the cluster at the other end of its line.
+/// A host's view of the cluster at the other end of the link.
 pub struct OtherCluster {
     pub name: String,
-    /// Set when an application has come over the line.
+    /// Set to true once an application has connected over the link.
     pub is_crossed: Arc<AtomicBool>,
-    /// Called for each fault that strikes here: the other cluster has its own end of the line.
+    /// Called for each fault that fires in this cluster, because the other cluster simulates its own end of the link.
     pub on_fault: Box<dyn Fn(FaultIndex)>,
 }
 
 impl OtherCluster {
-    /// The name of the process for an application, if it runs beside the other cluster.
+    /// Returns the shared process name if the application runs next to the other cluster.
     pub(crate) fn process_for(&self, client: &str) -> Option<&str> {
         let is_far = is_beside(&self.name, client);
         self.is_crossed.fetch_or(is_far, Ordering::Relaxed);
@@ -32,11 +33,11 @@ impl OtherCluster {
     }
 }
 
-/// Whether the application with this `client.id` runs beside the other cluster.
+/// Returns whether the application with this `client.id` runs next to the other cluster.
 fn is_beside(other: &str, client: &str) -> bool {
-    // MirrorMaker 2 runs beside the cluster that it writes to, whatever names it has for the two. Its clients are
-    // `west->east|CONNECTOR|ROLE`, and the role says which cluster they use (`MirrorConnectorConfig`). Its worker's own,
-    // `west-mm2-west->east-configs`, use the target.
+    // MirrorMaker 2 runs next to its target cluster, whatever aliases it uses for the two clusters. Its client IDs have the form
+    // `west->east|CONNECTOR|ROLE`, where the role identifies the cluster that the client connects to (`MirrorConnectorConfig`). The
+    // worker's own clients, such as `west-mm2-west->east-configs`, connect to the target cluster.
     if client.contains("->") {
         let role = client.rsplit_once('|').map_or("", |(_, role)| role);
         return role == "replication-consumer" || role.contains("-source-");
@@ -44,9 +45,9 @@ fn is_beside(other: &str, client: &str) -> bool {
     client.strip_prefix(other).is_some_and(|rest| rest.is_empty() || rest.starts_with(['-', '_', '.', '/']))
 }
 
-/// A cluster id as Kafka has them, 16 bytes in Base64, which shows the name of the cluster.
+/// Returns a cluster ID in Kafka's format (16 bytes in Base64) whose text contains the cluster's name.
 pub(crate) fn cluster_id(name: &str) -> String {
-    // The checksum tells long names apart. The last letter holds two bits, and `A` has none of the others set.
+    // The checksum distinguishes long names. The last character encodes only two bits, and `A` leaves the padding bits at zero.
     let checksum = tribunal::record::digest(None, Some(name.as_bytes())).0 & 0xffff;
     format!("Tribunal-{name:-<8.8}{checksum:04x}A")
 }

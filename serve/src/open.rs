@@ -1,4 +1,4 @@
-//! The beginning of a served cluster: its brokers listen, and the session runs by the clock of the wall.
+//! Starts serving a cluster by opening the brokers' ports and running the session in real time.
 
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::live::Live;
@@ -18,33 +18,33 @@ pub struct Opened {
     pub bootstrap: String,
 }
 
-/// Where the brokers listen, and what clients are told.
+/// The brokers' listen address and advertised addresses.
 #[derive(Clone, Copy, Debug)]
 pub struct Listen<'a> {
     pub host: &'a str,
-    /// That of the first broker; the others have the next ones. With 0 each has any free one.
+    /// The first broker's port. The other brokers use consecutive ports, and 0 gives each broker any free port.
     pub port: u16,
-    /// `None`: the addresses on which they listen.
+    /// The addresses to advertise, or `None` to advertise the listen addresses.
     pub advertised: Option<&'a Advertised>,
 }
 
-/// As [`open_at`], and clients are told where the brokers listen.
+/// Like [`open_at`], but always advertises the listen addresses.
 ///
-/// Errors: the address is not one of this machine, or a port is taken.
+/// Returns an error if the address does not belong to this machine or a port is in use.
 pub fn open(live: &mut Live, host: &str, port: u16, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
     open_at(live, Listen { host, port, advertised: None }, gate)
 }
 
-/// Lets the brokers of a session listen. `gate` may watch what passes through the host.
+/// Opens the ports of a session's brokers. `gate` can wrap the host to observe its traffic.
 ///
-/// Errors: the address is not one of this machine, a port is taken, or the advertised addresses are too few.
+/// Returns an error if the address does not belong to this machine, a port is in use, or too few addresses are advertised.
 pub fn open_at(live: &mut Live, listen: Listen<'_>, gate: impl FnOnce(Host) -> Box<dyn Gate>) -> Result<Opened, AddressError> {
     let (host, opened) = bind(live, listen)?;
     live.open(gate(host));
     Ok(opened)
 }
 
-/// Why protected ports cannot be opened.
+/// An error in opening ports that use TLS or SASL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     #[error(transparent)]
@@ -53,16 +53,17 @@ pub enum OpenError {
     Security(String),
 }
 
-/// As [`open_at`], with TLS, SASL or both; without `protection` it is the same.
+/// Like [`open_at`], but enables TLS, SASL or both if `protection` is set.
 ///
-/// Errors: those of [`open_at`]; the files for clients cannot be written, or the cluster has no users for them.
+/// In addition to the errors from [`open_at`], returns an error if the client files cannot be written or the cluster lacks the
+/// users that they require.
 pub fn open_protected(
     live: &mut Live,
     listen: Listen<'_>,
     protection: Option<&Protection>,
     gate: impl FnOnce(Host) -> Box<dyn Gate>,
 ) -> Result<(Opened, Protected), OpenError> {
-    // The ports first: if they are taken, the files may be those of a cluster that runs.
+    // Bind the ports first. If they are in use, the client files may belong to a running cluster and must not be overwritten.
     let (mut host, opened) = bind(live, listen)?;
     let mechanisms = live.cluster_setting(MECHANISMS_KEY);
     let secure = |protection| {
@@ -88,9 +89,10 @@ fn bind(live: &Live, Listen { host, port, advertised }: Listen<'_>) -> Result<(H
     Ok((host, Opened { caller, endpoints, bootstrap }))
 }
 
-/// The clock of the wall. Brokers refuse records whose time is far ahead of theirs, so theirs follow it.
+/// Returns the wall-clock time. The brokers' clocks follow the wall clock, because brokers reject records with timestamps far in
+/// the future.
 #[must_use]
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the clocks of a served cluster follow the clients'")]
+#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a served cluster's clocks must match its clients' clocks")]
 pub fn now() -> Timestamp {
     let since_1970 = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     Timestamp(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX))

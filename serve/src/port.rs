@@ -1,4 +1,4 @@
-//! The port of a broker, which is open as long as its process can serve.
+//! A broker's listening port, which stays open as long as the broker's process can serve requests.
 
 use std::cell::RefCell;
 use std::io;
@@ -13,31 +13,31 @@ use tribunal::time::{Duration, Instant};
 use crate::endpoints::Endpoints;
 use crate::sessions::FetchSessions;
 
-/// How long a port that is taken is left alone before it is tried again.
+/// The delay before retrying a port that is in use.
 const RETRY: Duration = Duration::from_millis(100);
 
 pub(crate) struct Port {
     pub broker: BrokerId,
     pub listener: Option<TcpListener>,
-    /// The fetch sessions of the broker, which end with its process.
+    /// The broker's fetch sessions, which are discarded when its process stops.
     pub sessions: Rc<RefCell<FetchSessions>>,
-    /// When it is opened again, if that failed.
+    /// The earliest time of the next attempt to open the port.
     retry: Instant,
 }
 
 impl Port {
-    /// Errors: those of the system.
+    /// Opens a broker's port, or returns the operating system's error.
     pub fn open(broker: BrokerId, poll: &Poll, endpoints: &Endpoints) -> io::Result<Self> {
         let listener = listen(broker, poll, endpoints)?;
         Ok(Self { broker, listener: Some(listener), sessions: Rc::default(), retry: Instant::ZERO })
     }
 
-    /// The number that the system has given it.
+    /// Returns the port number that the operating system assigned.
     pub fn number(&self) -> Option<u16> {
         Some(self.listener.as_ref()?.local_addr().ok()?.port())
     }
 
-    /// Opens or closes it, as its broker can be reached. Returns true when it was closed.
+    /// Opens or closes the port to match the broker's reachability. Returns true if this call closed the port.
     pub fn follow(&mut self, reach: Reachable, now: Instant, poll: &Poll, endpoints: &Endpoints) -> bool {
         match (reach, self.listener.is_some()) {
             (Reachable::Yes, false) if self.retry <= now => {
@@ -55,7 +55,7 @@ impl Port {
     }
 }
 
-/// The token of a listener is the id of its broker.
+/// Binds a listener and registers it with the broker's ID as its token.
 fn listen(broker: BrokerId, poll: &Poll, endpoints: &Endpoints) -> io::Result<TcpListener> {
     let mut listener = TcpListener::bind(endpoints.listener(broker))?;
     poll.registry().register(&mut listener, Token(usize::from(broker.0)), Interest::READABLE)?;

@@ -1,7 +1,8 @@
-//! The trace of a session: everything that happens in the world, and what applications send and are told.
+//! Records a session's trace, which contains every simulated event as well as the applications' sends and acknowledgments.
 //!
-//! A simulated producer reports its sends by itself, and the checks compare them with the logs. For an application outside this is done
-//! here, from the batches of its requests. So the checks judge whether a record that it was told is stored can still be read.
+//! A simulated producer reports its own sends, and the checks compare those sends with the logs. For an external client, this
+//! module derives the same events from the batches in its Produce requests. The checks can then verify that every acknowledged
+//! record is still readable.
 
 use std::collections::VecDeque;
 use std::panic::Location;
@@ -17,19 +18,19 @@ use tribunal::sim::world::World;
 use tribunal::trace::TraceError;
 use tribunal::trace::stream::TraceStream;
 
-/// The longest trace in bytes: some millions of events, which `watch` can still open.
+/// The maximum trace size in bytes. The limit allows a few million events, which `watch` can still open.
 const BYTES_MAX: u64 = 256 << 20;
 
-/// Records the events of a session, up to a limit.
+/// Records a session's events, up to a size limit.
 pub(crate) struct SessionRecording {
-    /// `None`: there is no room for temporary files.
+    /// The trace stream, or `None` if a temporary file could not be created.
     stream: Option<TraceStream>,
     sends: u32,
-    /// The first send of each request to write whose events are still to come, with its connection.
+    /// The first send ID and the connection of each Produce request whose events have not been observed yet.
     senders: VecDeque<(SendId, ConnectionNumber)>,
 }
 
-/// The records of a request that has no answer yet.
+/// The records of a Produce request that is waiting for its response.
 pub(crate) struct OpenSends {
     acks: Acks,
     by: BrokerId,
@@ -56,22 +57,22 @@ impl SessionRecording {
         }
     }
 
-    /// The connection of the record that was told of last.
+    /// Returns the connection that sent the most recently observed record.
     pub fn last_sender(&self) -> ConnectionNumber {
         self.senders.front().map(|(_, connection)| *connection).unwrap_or_default()
     }
 
-    /// Writes the trace so far. Returns whether it has the whole session.
+    /// Writes the trace recorded so far, and returns whether it covers the whole session.
     pub fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError> {
         let unwritable = || TraceError::Unwritable {
             path: file.display().to_string(),
-            why: "the session could not be recorded, since there is no folder for temporary files".to_owned(),
+            why: "the session was not recorded because no temporary directory is available".to_owned(),
         };
         self.stream.as_mut().ok_or_else(unwritable)?.save(file, run)?;
         Ok(self.is_open())
     }
 
-    /// An application sends records.
+    /// Emits send events for the records in an application's Produce request.
     pub fn sent(
         &mut self,
         request: &ProduceRequest,
@@ -80,14 +81,14 @@ impl SessionRecording {
         by: BrokerId,
         world: &mut World,
     ) -> Option<OpenSends> {
-        // Records cost time, which a session without a trace should not take.
+        // Decoding records is expensive, so skip it when no trace is being recorded.
         if !self.is_open() {
             return None;
         }
         self.senders.push_back((SendId(self.sends.saturating_add(1)), connection));
         let mut partitions = Vec::with_capacity(request.partitions.len());
         for item in &request.partitions {
-            // A batch that cannot be read is refused by the broker.
+            // The broker will reject a batch that cannot be decoded.
             let Ok(batch) = RecordBatch::decode(item.batch.clone()) else { continue };
             let mut sends = Vec::with_capacity(batch.records.len());
             for record in batch.records {
@@ -97,7 +98,7 @@ impl SessionRecording {
                 let record = SentRecord { key: record.key, value: record.value, timestamp: record.timestamp, digest };
                 world.tell(client, ClientFact::SendInvoked { partition, send, acks, record: Arc::new(record) });
                 if acks == Acks::None {
-                    // A producer counts it as stored as soon as it is sent.
+                    // With acks=0, a producer considers a record delivered as soon as it is sent.
                     world.tell(client, ClientFact::SendAcknowledged { partition, send, acks, offset: None, by: None, digest });
                 }
                 sends.push((send, digest));
@@ -109,7 +110,7 @@ impl SessionRecording {
 }
 
 impl OpenSends {
-    /// The application has its answer.
+    /// Records the outcome of each send when the application receives its response.
     pub fn answered(self, response: &Response, client: ProcessId, world: &mut World) {
         let Response::Produce(ProduceResponse { partitions }) = response else { return };
         for (partition, sends) in &self.partitions {
@@ -121,7 +122,7 @@ impl OpenSends {
                         let (acks, offset, by) = (self.acks, Some(Offset(base.0 + index)), Some(self.by));
                         ClientFact::SendAcknowledged { partition, send, acks, offset, by, digest }
                     }
-                    // The application may send it again, and an answer with such an error says nothing about the first attempt.
+                    // The application may retry, and a retriable error does not reveal whether the first attempt was written.
                     Err(code) if code.is_retriable() => ClientFact::SendUnknown { partition, send, digest, code },
                     Err(code) => ClientFact::SendFailed { partition, send, digest, code },
                 };
@@ -130,7 +131,7 @@ impl OpenSends {
         }
     }
 
-    /// The connection ended before the answer.
+    /// Marks the outcome of each send as unknown because the connection closed before the response arrived.
     pub fn lost(self, client: ProcessId, world: &mut World) {
         for (partition, sends) in self.partitions {
             for (send, digest) in sends {

@@ -1,16 +1,16 @@
-//! The rights of a call's client, for what translations answer without the broker: requests that the model does not have, topics that
-//! do not exist, and requests that are only to be validated.
+//! Authorization for responses that the handlers produce without consulting the broker. These responses cover requests that the
+//! model lacks, topics that do not exist, and validate-only requests.
 
 use tribunal::error::ErrorCode;
 use tribunal::security::{CLUSTER_NAME, Operation, ResourceKind, Rights};
 
 use crate::cluster::BrokerCluster;
 
-/// In an answer without the operations that a client may do.
+/// The value of the authorized operations field when the client did not request it.
 const NOT_ASKED: i32 = i32::MIN;
 
 impl BrokerCluster<'_> {
-    /// Errors: the one for a missing right on such a resource.
+    /// Checks a permission, and returns the authorization error for the resource type if the client lacks it.
     pub fn need(&self, operation: Operation, kind: ResourceKind, name: &str) -> Result<(), ErrorCode> {
         let may = self.client.is_none_or(|client| Rights::new(client, self.config, self.image.acls()).may(operation, kind, name));
         if may { Ok(()) } else { Err(kind.refusal()) }
@@ -20,8 +20,8 @@ impl BrokerCluster<'_> {
         self.need(operation, ResourceKind::Cluster, CLUSTER_NAME)
     }
 
-    /// The operations that the client may do, as bits by their numbers (KIP-430). To one that may not describe the cluster none of its
-    /// operations is told.
+    /// Returns the client's authorized operations as a bit field indexed by operation code (KIP-430). A client without Describe
+    /// permission on the cluster sees no cluster operations.
     pub fn operations(&self, is_asked: bool, kind: ResourceKind, name: &str) -> i32 {
         if !is_asked {
             return NOT_ASKED;

@@ -1,4 +1,4 @@
-//! A cluster in the process of a test, on a thread of its own.
+//! Runs a cluster on a dedicated thread inside a test process.
 
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
@@ -8,40 +8,40 @@ use tribunal::scenario::Scenario;
 
 use crate::{Caller, Opened, now, open};
 
-/// A simulated cluster that Kafka clients connect to, for as long as this value lives.
+/// A simulated cluster that accepts Kafka clients until this value is dropped.
 ///
 /// ```no_run
 /// let cluster = tribunal_serve::Served::start(None, 1)?;
 /// let servers = cluster.bootstrap();
-/// // Connect the client of the application to `servers`, then:
+/// // Connect the application's client to `servers`, then inject a fault:
 /// cluster.strike("crash = \"leader(orders-0)\"\nrestart-after = \"3s\"")?;
 /// # Ok::<(), String>(())
 /// ```
 pub struct Served {
     bootstrap: String,
     caller: Caller,
-    /// `None` once it is to end.
+    /// The channel for fault requests. Setting it to `None` stops the cluster's thread.
     orders: Option<SyncSender<FaultOrder>>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// A fault, and where its result goes.
+/// A fault to inject, and a channel for the result.
 struct FaultOrder {
     action: String,
     done: SyncSender<Result<(), String>>,
 }
 
 impl Served {
-    /// Starts the cluster of a scenario, or three brokers with Kafka's settings, each on a free port of 127.0.0.1. The clients of the
-    /// scenario are left out.
+    /// Starts the scenario's cluster, or three brokers with Kafka's default settings if `scenario` is `None`. Each broker listens
+    /// on a free port on 127.0.0.1. The scenario's simulated clients are not started.
     ///
-    /// Errors: a mistake in the scenario, or no port is free.
+    /// Returns an error if the scenario is invalid or no port is free.
     pub fn start(scenario: Option<&Scenario>, seed: u64) -> Result<Self, String> {
         let (cluster, _) = ClusterText::served(scenario, now()).map_err(|mistake| mistake.to_string())?;
         let (orders, coming) = sync_channel(1);
         let (ready, opened) = sync_channel(1);
-        // The cluster is made where it runs, since its parts stay on one thread.
-        #[allow(clippy::disallowed_methods, reason = "one thread for the cluster beside those of the test")]
+        // The cluster's types cannot move between threads, so the cluster is created on the thread that runs it.
+        #[allow(clippy::disallowed_methods, reason = "the cluster runs on its own thread, separate from the test")]
         let thread = std::thread::spawn(move || match begin(seed, cluster) {
             Ok((live, Opened { caller, bootstrap, .. })) => {
                 let _ = ready.send(Ok((caller.clone(), bootstrap)));
@@ -49,22 +49,22 @@ impl Served {
             }
             Err(why) => drop(ready.send(Err(why))),
         });
-        let (caller, bootstrap) = opened.recv().map_err(|_| "the cluster has ended at its start")??;
+        let (caller, bootstrap) = opened.recv().map_err(|_| "the cluster stopped during startup")??;
         Ok(Self { bootstrap, caller, orders: Some(orders), thread: Some(thread) })
     }
 
-    /// The value for `bootstrap.servers`.
+    /// Returns the value for `bootstrap.servers`.
     #[must_use]
     pub fn bootstrap(&self) -> &str {
         &self.bootstrap
     }
 
-    /// Lets a fault strike now, and returns when it has. `action` has the keys of a `[[faults]]` table of a scenario, one on each line,
-    /// without `at`: `cut = ["b1", "b2"]`, `heal-after = "2s"`.
+    /// Injects a fault immediately and returns after it has fired. `action` contains the keys of a scenario's `[[faults]]` table
+    /// except `at`, one per line. For example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`.
     ///
-    /// Errors: a mistake in the fault, or its target is not there.
+    /// Returns an error if the fault is invalid or its target does not exist.
     pub fn strike(&self, action: &str) -> Result<(), String> {
-        let ended = || "the cluster has ended".to_owned();
+        let ended = || "the cluster has stopped".to_owned();
         let (done, result) = sync_channel(1);
         let orders = self.orders.as_ref().ok_or_else(ended)?;
         orders.send(FaultOrder { action: action.to_owned(), done }).map_err(|_| ended())?;
@@ -77,7 +77,7 @@ impl Drop for Served {
     fn drop(&mut self) {
         self.orders = None;
         self.caller.call();
-        // A cluster that has panicked has said so.
+        // If the cluster's thread panicked, the panic message has already been printed.
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }
@@ -88,7 +88,7 @@ fn begin(seed: u64, cluster: ClusterText) -> Result<(Live, Opened), String> {
     Ok((live, opened))
 }
 
-/// Until the test has no use for it any more.
+/// Runs the cluster until the test drops its [`Served`] handle.
 fn run(mut live: Live, caller: &Caller, orders: &Receiver<FaultOrder>) {
     use std::sync::mpsc::TryRecvError;
     while !live.is_over() {
@@ -97,7 +97,7 @@ fn run(mut live: Live, caller: &Caller, orders: &Receiver<FaultOrder>) {
         match orders.try_recv() {
             Ok(FaultOrder { action, done }) => {
                 let result = match live.fault(&action, None) {
-                    Ok(struck) if struck.was_missed => Err(format!("there is nothing for this fault to strike: {action}")),
+                    Ok(struck) if struck.was_missed => Err(format!("the fault's target matches no process: {action}")),
                     Ok(_) => Ok(()),
                     Err(mistake) => Err(mistake.to_string()),
                 };

@@ -1,10 +1,11 @@
-//! Incremental fetch sessions (KIP-227): a consumer names a partition once, and is told only of those that have something new.
+//! Incremental fetch sessions (KIP-227). A consumer lists each partition once, and later responses include only the partitions that
+//! have changed.
 //!
-//! A broker of the model has no sessions: every request to it names all its partitions. So the session adds those that a request leaves
-//! out, and leaves out of the answer those that have not changed.
+//! Simulated brokers have no fetch sessions, so every request to them must list all partitions. A session therefore adds the
+//! partitions that the client omitted, and removes unchanged partitions from the response.
 //!
-//! Invariant: the partitions of a session are asked for in an order in which those come last that had records last. So no partition
-//! starves when an answer is full.
+//! Invariant: the partitions that most recently returned records are fetched last, so no partition starves when responses reach
+//! their size limit.
 //!
 //! Source: Kafka's `FetchSession`.
 
@@ -15,10 +16,10 @@ use tribunal_wire::Uuid;
 
 use crate::cluster::{code, number_of};
 
-/// `max.incremental.fetch.session.cache.slots`
+/// Corresponds to Kafka's `max.incremental.fetch.session.cache.slots`.
 const SESSIONS_MAX: usize = 1_000;
 
-/// A partition as a client names it: by the name or the id of its topic.
+/// A partition as the client identifies it, by topic name or topic ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct WantedPartition {
     pub topic: String,
@@ -30,24 +31,24 @@ pub(crate) struct WantedPartition {
 #[derive(Clone, Debug)]
 pub(crate) struct Wanted {
     pub name: WantedPartition,
-    /// Without the partition itself, which may be unknown until its topic is created.
+    /// The fetch parameters. The partition field is left unset, because the topic may not exist yet.
     pub from: FetchPartition,
 }
 
-/// What the client was told last: the high watermark, the log start offset and the error.
+/// The high watermark, log start offset and error code that were last sent to the client.
 type LastSent = Option<(u64, u64, i16)>;
 
 #[derive(Debug, Default)]
 struct FetchSession {
-    /// The epoch of the next request.
+    /// The expected epoch of the next request.
     epoch: i32,
-    /// In the order in which they are asked for.
+    /// The session's partitions in fetch order.
     partitions: Vec<(Wanted, LastSent)>,
-    /// When it was last used, as a count of requests.
+    /// The value of the request counter when the session was last used.
     used: u64,
 }
 
-/// The sessions of one broker. They end with its process.
+/// One broker's fetch sessions, which are discarded when its process stops.
 #[derive(Debug, Default)]
 pub(crate) struct FetchSessions {
     all: BTreeMap<i32, FetchSession>,
@@ -55,19 +56,19 @@ pub(crate) struct FetchSessions {
     requests: u64,
 }
 
-/// The session of a request.
+/// The fetch session that a request belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FetchContext {
-    /// The answer has all partitions.
+    /// The request has no session, so the response includes all partitions.
     None,
-    /// The answer has all partitions, and the id of the new session.
+    /// The request opened a session, so the response includes all partitions and the new session ID.
     New(i32),
-    /// The answer has what is new.
+    /// The request continues a session, so the response includes only the partitions that changed.
     Incremental(i32),
 }
 
 impl FetchContext {
-    /// The session's id for the answer; 0 for none.
+    /// Returns the session ID for the response, or 0 if there is no session.
     pub fn id(self) -> i32 {
         match self {
             Self::None => 0,
@@ -77,9 +78,11 @@ impl FetchContext {
 }
 
 impl FetchSessions {
-    /// The session of a request, and all partitions to fetch. `epoch` is -1 for a client without sessions, and 0 to begin one.
+    /// Returns the request's session and the full list of partitions to fetch. An `epoch` of -1 means that the client uses no
+    /// session, and 0 opens a new session.
     ///
-    /// Errors: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH. The client then begins another session.
+    /// Returns FETCH_SESSION_ID_NOT_FOUND or INVALID_FETCH_SESSION_EPOCH if the session is invalid. The client then opens a new
+    /// session.
     pub fn begin(
         &mut self,
         (id, epoch): (i32, i32),
@@ -98,7 +101,7 @@ impl FetchSessions {
         if session.epoch != epoch {
             return Err(code::INVALID_FETCH_SESSION_EPOCH);
         }
-        // After the last epoch comes the first one again; 0 would begin a new session.
+        // The epoch wraps around to 1, because 0 would open a new session.
         session.epoch = epoch.checked_add(1).unwrap_or(1);
         session.used = self.requests;
         session.partitions.retain(|(wanted, _)| !forgotten.contains(&wanted.name));
@@ -115,7 +118,7 @@ impl FetchSessions {
         Ok((FetchContext::Incremental(id), session.partitions.iter().map(|(wanted, _)| wanted.clone()).collect()))
     }
 
-    /// Whether the answer to a request in a session has this partition. Notes what the client is told.
+    /// Returns whether the response must include this partition, and records the values that are sent to the client.
     pub fn includes(&mut self, context: FetchContext, name: &WantedPartition, fetched: &FetchedPartition) -> bool {
         let (FetchContext::New(id) | FetchContext::Incremental(id)) = context else { return true };
         let Some(session) = self.all.get_mut(&id) else { return true };
@@ -181,7 +184,7 @@ mod tests {
         let (new, _) = sessions.begin((0, 0), vec![wanted(0, 5), wanted(1, 7)], &[]).expect("it is the first request");
         assert!(sessions.includes(new, &wanted(0, 5).name, &fetched(9, true)));
         assert!(sessions.includes(new, &wanted(1, 7).name, &fetched(7, false)), "the first answer has all partitions");
-        // Partition 0 had records, so it comes last.
+        // Partition 0 returned records, so it moves to the end of the list.
         let (next, all) = sessions.begin((new.id(), 1), vec![wanted(0, 9)], &[]).expect("it is the next request");
         assert_eq!(offsets(&all), [(1, 7), (0, 9)]);
         assert!(!sessions.includes(next, &wanted(1, 7).name, &fetched(7, false)), "nothing has changed");

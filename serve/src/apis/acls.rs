@@ -15,7 +15,7 @@ use tribunal_wire::messages::describe_acls::{AclDescription, DescribeAclsRequest
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::number_of;
 
-/// In a filter, for the kind of resource, the kind of name, the operation and the permission.
+/// The wildcard value in an ACL filter's resource type, pattern type, operation and permission type.
 const ANY: i8 = 1;
 const MATCH: i8 = 2;
 const LITERAL: i8 = 3;
@@ -31,7 +31,7 @@ fn reason(error: Option<ErrorCode>) -> Option<String> {
     }
 }
 
-/// `None` if it has a number that Kafka does not know.
+/// Converts a wire filter, or returns `None` if the filter contains a code that Kafka does not define.
 fn filter_of(filter: DeleteAclsFilter) -> Option<AclFilter> {
     fn or_any<T>(number: i8, known: impl FnOnce(u8) -> Option<T>) -> Option<Option<T>> {
         if number == ANY { Some(None) } else { known(number.cast_unsigned()).map(Some) }
@@ -83,12 +83,12 @@ pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> C
         permission_type: request.permission_type,
         ..Default::default()
     });
-    // What Kafka does not know selects nothing.
+    // A filter with an unknown code matches no ACL.
     let is_known = filter.is_some();
     CallPlan::ask(DescribeQuery { filter: Box::new(filter.unwrap_or_default()) }, move |reply: DescribeReply, _| {
         let error = reply.result.as_ref().err().copied();
         let mut resources: Vec<DescribeAclsResource> = Vec::new();
-        // They come in the order of their resources.
+        // The broker returns the ACLs sorted by resource.
         for acl in reply.result.into_iter().flatten().filter(|_| is_known).map(on_wire) {
             let DeleteAclsMatchingAcl {
                 resource_type,
@@ -121,7 +121,7 @@ pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> C
     })
 }
 
-/// Errors: why it can be no ACL.
+/// Converts a creation request into an ACL, or returns the reason why the request is invalid.
 fn acl_of(creation: AclCreation) -> Result<Acl, String> {
     let invalid = |what: &str, number: i8| format!("Invalid {what} {number}");
     let AclCreation {

@@ -1,7 +1,7 @@
-//! AlterReplicaLogDirs: the log directory of a replica.
+//! AlterReplicaLogDirs, which assigns a replica to a log directory.
 //!
-//! Kafka differs: no replica moves from one directory to another here. One that is there already has no error, and the other directories
-//! answer as if they were cordoned (KIP-1066).
+//! Kafka differs: replicas never move between log directories. A request for the replica's current directory succeeds, and all
+//! other directories are reported as if they were cordoned (KIP-1066).
 
 use tribunal::config::Value as _;
 use tribunal::error::ErrorCode;
@@ -18,7 +18,7 @@ use crate::cluster::{BrokerCluster, code};
 
 pub(super) fn alter(request: AlterReplicaLogDirsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // Any request that goes its way shows whether the broker answers.
+    // Send an empty Metadata request so that the client only gets a response if the broker is responsive.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
         let moves = request.dirs.iter().flat_map(|dir| {

@@ -1,4 +1,4 @@
-//! The offsets of groups: OffsetCommit, OffsetFetch, OffsetDelete.
+//! The APIs for committed offsets: OffsetCommit, OffsetFetch and OffsetDelete.
 
 use std::sync::Arc;
 
@@ -25,19 +25,19 @@ use super::by_topic;
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, code, epoch_of, number_of, offset_of, uuid_of};
 
-/// From this version on topics have ids instead of names.
+/// The first version that identifies topics by ID instead of by name.
 const BY_TOPIC_ID: i16 = 10;
-/// From this version on OffsetFetch asks for several groups.
+/// The first version of OffsetFetch that can query several groups.
 const SEVERAL_GROUPS: i16 = 8;
-/// From this version on OffsetFetch has an error of the whole answer.
+/// The first version of OffsetFetch whose response has a top-level error code.
 const WITH_GROUP_ERROR: i16 = 2;
 
-/// A partition as the model names it.
+/// Converts a topic name and a partition index into the model's partition type.
 pub(super) fn named(topic: &str, index: i32) -> NamedPartition {
     NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(u32::try_from(index).unwrap_or(u32::MAX)) }
 }
 
-/// The name of a topic that a request names by name or, from some version on, by id.
+/// Returns the name of a topic that a request identifies by name or, in newer versions, by ID.
 fn topic_name(name: &str, id: Uuid, cluster: &BrokerCluster<'_>, at: Version) -> Result<String, ErrorCode> {
     if at.number < BY_TOPIC_ID { Ok(name.to_owned()) } else { cluster.topic(name, id).map(|topic| cluster.name(topic)) }
 }
@@ -102,7 +102,7 @@ pub(super) fn offset_fetch(request: OffsetFetchRequest, call: &ClientCall<'_>) -
         });
         vec![OffsetFetchRequestGroup { group_id: request.group_id, topics, ..Default::default() }]
     };
-    // The partitions of topics that are not known, which have an error instead of an offset.
+    // Partitions of unknown topics get an error instead of an offset.
     let mut unknown: Vec<Vec<(Uuid, Vec<i32>)>> = Vec::new();
     let queries = groups.iter().map(|group| {
         let mut missing = Vec::new();
@@ -117,7 +117,7 @@ pub(super) fn offset_fetch(request: OffsetFetchRequest, call: &ClientCall<'_>) -
             all
         });
         unknown.push(missing);
-        // Only members of the consumer protocol have an epoch here.
+        // Only members that use the consumer protocol send a member epoch.
         let member = group.member_id.clone().filter(|_| group.member_epoch >= 0);
         let member = member.map(|member| MemberEpoch { member: Arc::new(member), epoch: group.member_epoch });
         let group = Arc::new(group.group_id.clone());
@@ -146,8 +146,8 @@ pub(super) fn offset_fetch(request: OffsetFetchRequest, call: &ClientCall<'_>) -
             }
         });
         let groups: Vec<_> = groups.collect();
-        // Version 1 has no error of the whole answer. Without one in each partition a client takes it for a group without offsets, and
-        // reads everything again.
+        // Version 1 has no top-level error code. Unless each partition carries the error, the client assumes that the group has no
+        // committed offsets and reprocesses everything.
         if at.number < WITH_GROUP_ERROR
             && let Some(refused) = groups.first().filter(|group| group.error_code != code::NONE)
         {
@@ -168,7 +168,7 @@ fn fetched(item: FetchedOffset) -> OffsetFetchResponsePartitions {
     }
 }
 
-/// The answer to a request for these topics that has an error for the whole group.
+/// Builds a response that repeats a group-level error for every requested partition.
 fn refused_partitions(error_code: i16, topics: Vec<OffsetFetchRequestTopics>) -> OffsetFetchResponseGroup {
     let partition = |partition_index| OffsetFetchResponsePartitions {
         partition_index,

@@ -27,11 +27,11 @@ pub(super) const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
 const GROUP: i8 = 32;
 
-/// The owner of a configuration. Errors: the model has no such kind, or the name is none.
+/// Returns the resource that a configuration belongs to, or an error if the resource type is unsupported or the name is invalid.
 pub(super) fn resource_of(kind: i8, name: &str) -> Result<ConfigResource, ErrorCode> {
     match (kind, name) {
         (TOPIC, name) => Ok(ConfigResource::Topic(name.to_owned())),
-        // The defaults of all brokers.
+        // An empty broker name selects the cluster-wide defaults.
         (BROKER, "") => Ok(ConfigResource::Cluster),
         (BROKER, name) => {
             let broker = name.parse().ok().and_then(broker_of).ok_or(ErrorCode::InvalidRequest)?;
@@ -42,12 +42,12 @@ pub(super) fn resource_of(kind: i8, name: &str) -> Result<ConfigResource, ErrorC
     }
 }
 
-/// The operations of IncrementalAlterConfigs.
+/// The operation codes of IncrementalAlterConfigs.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 const APPEND: i8 = 2;
 
-/// What a list is after an operation that appends to it or subtracts from it (KIP-339).
+/// Applies an append or subtract operation to a list value and returns the new list (KIP-339).
 fn changed_list(present: &str, operation: i8, value: &str) -> String {
     let mut items: Vec<&str> = present.split(',').filter(|item| !item.is_empty()).collect();
     for item in value.split(',').filter(|item| !item.is_empty()) {
@@ -60,18 +60,18 @@ fn changed_list(present: &str, operation: i8, value: &str) -> String {
     items.join(",")
 }
 
-/// The changes of one resource.
+/// The configuration changes requested for one resource.
 struct ResourceChanges {
-    /// Kafka's number for the kind.
+    /// Kafka's code for the resource type.
     kind: i8,
     name: String,
-    /// Each key with its new value; `None` removes the present one.
+    /// Each key with its new value. A value of `None` removes the current setting.
     changes: Vec<(String, Option<String>)>,
-    /// Why they are refused before the controller is asked.
+    /// The error and its message, if the changes are rejected before they reach the controller.
     refusal: Option<(ErrorCode, String)>,
 }
 
-/// What became of the changes of a resource.
+/// The result of changing one resource's configuration.
 struct ResourceResult {
     error_code: i16,
     error_message: Option<String>,
@@ -82,7 +82,7 @@ struct ResourceResult {
 /// Handles IncrementalAlterConfigs.
 pub(super) fn alter(request: IncrementalAlterConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // Lists are changed relative to their present values, which have to be known first.
+    // Append and subtract operations depend on the current value of the list, so fetch that value first.
     let is_relative = |config: &AlterableConfig| config.config_operation >= APPEND;
     let lists = request.resources.iter().filter(|item| item.configs.iter().any(is_relative));
     let lists = lists.filter_map(|item| resource_of(item.resource_type, &item.resource_name).ok());
@@ -122,7 +122,7 @@ fn incremental_changes(item: AlterConfigsResource, present: &[(ConfigResource, V
     ResourceChanges { kind: item.resource_type, name: item.resource_name, changes, refusal }
 }
 
-/// Handles AlterConfigs, which names the whole configuration of a resource: what it leaves out gets its default.
+/// Handles AlterConfigs, which replaces a resource's entire configuration. Omitted keys revert to their defaults.
 pub(super) fn replace(request: AlterConfigsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
     let asked = request.resources.into_iter().map(|item| {
@@ -154,8 +154,9 @@ fn null_refusal<'k>(keys: impl Iterator<Item = &'k str>) -> Option<(ErrorCode, S
     (!keys.is_empty()).then(|| (ErrorCode::InvalidRequest, format!("Null value not supported for : {}", keys.join(", "))))
 }
 
-/// The bounds of a group's settings, which brokers have as keys of their own: `consumer.session.timeout.ms` is within
-/// `group.consumer.min.session.timeout.ms` and `group.consumer.max.session.timeout.ms`. Source: `GroupConfig.validateValues`.
+/// Validates a group's settings against the bounds in the broker configuration. For example, `consumer.session.timeout.ms` must be
+/// between `group.consumer.min.session.timeout.ms` and `group.consumer.max.session.timeout.ms`. Source:
+/// `GroupConfig.validateValues`.
 fn group_refusal(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, String)> {
     let refused = changes.iter().find_map(|(key, value)| {
         let value: i64 = value.as_deref()?.trim().parse().ok()?;
@@ -172,7 +173,7 @@ fn group_refusal(changes: &[(String, Option<String>)]) -> Option<(ErrorCode, Str
     refused.map(|why| (ErrorCode::InvalidConfig, why))
 }
 
-/// Asks the controller for the changes of each resource, so that each has its own error.
+/// Sends the controller a separate request for each resource, so that each resource gets its own error code.
 fn carry_out(
     mut asked: Vec<ResourceChanges>,
     validate_only: bool,
@@ -186,7 +187,7 @@ fn carry_out(
             GROUP => cluster.need(Operation::AlterConfigs, ResourceKind::Group, &item.name),
             _ => cluster.need_on_cluster(Operation::AlterConfigs),
         };
-        // The controller judges the right for what gets to it.
+        // The controller authorizes the requests that reach it, so only the remaining requests are authorized here.
         if let Some(error) = may.err().filter(|_| validate_only || item.changes.is_empty()) {
             item.refusal = Some((error, reasons::NO_RIGHT.to_owned()));
         } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
@@ -194,7 +195,7 @@ fn carry_out(
         } else if item.refusal.is_none() && item.kind == GROUP {
             item.refusal = group_refusal(&item.changes);
         } else if item.changes.is_empty() && item.kind == TOPIC && cluster.image.topic_by_name(&item.name).is_none() {
-            // The controller is asked for changes, and here are none.
+            // The controller never sees an empty list of changes, so the unknown topic must be reported here.
             item.refusal = Some((ErrorCode::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", item.name)));
         }
     }
@@ -225,7 +226,7 @@ fn carry_out(
     })
 }
 
-/// `reply`: the controller's error; `None` if it was not asked.
+/// Builds the result for one resource. `reply` holds the controller's error, or is `None` if no request was sent to the controller.
 fn result_of(item: ResourceChanges, reply: Option<Option<ErrorCode>>, cluster: &BrokerCluster<'_>) -> ResourceResult {
     let (error, error_message) = match reply {
         None => {
@@ -242,10 +243,10 @@ fn result_of(item: ResourceChanges, reply: Option<Option<ErrorCode>>, cluster: &
     ResourceResult { error_code: number_of(error), error_message, resource_type: item.kind, resource_name: item.name }
 }
 
-/// The kinds that ListConfigResources knows: topics, brokers and their loggers, subscriptions to client metrics, groups.
+/// The resource types that ListConfigResources supports: topics, brokers, broker loggers, client metrics subscriptions and groups.
 const LISTED: [i8; 5] = [TOPIC, BROKER, 8, 16, GROUP];
 
-/// Lists the topics and brokers; other resources have no configuration here.
+/// Lists the topics and brokers. Other resource types have no configuration in the simulator.
 pub(super) fn list_resources(request: ListConfigResourcesRequest, call: &ClientCall<'_>) -> CallPlan {
     let is_unknown = request.resource_types.iter().any(|kind| !LISTED.contains(kind));
     if let Some(error) =
@@ -257,7 +258,7 @@ pub(super) fn list_resources(request: ListConfigResourcesRequest, call: &ClientC
     let image = call.cluster.image;
     let topics = image.topics().map(|topic| (TOPIC, topic.name.clone()));
     let brokers = image.brokers().map(|(broker, _)| (BROKER, broker.on_wire().to_string()));
-    // Version 0 asks for the subscriptions to client metrics alone, of which there are none.
+    // Version 0 only lists client metrics subscriptions, and the simulator has none.
     let is_wanted = |kind: i8| call.at.number > 0 && (request.resource_types.is_empty() || request.resource_types.contains(&kind));
     let resources = topics
         .chain(brokers)

@@ -1,5 +1,5 @@
-//! The records of groups with the consumer protocol (KIP-848) as Kafka writes them. Five kinds make up a group: its epoch, each member,
-//! the epoch of the target assignment, each member's part of that, and what each member has now.
+//! Encodes the records of consumer protocol groups (KIP-848) in Kafka's format. A group consists of five record types: the group
+//! epoch, member metadata, the target assignment epoch, each member's target assignment, and each member's current assignment.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
@@ -18,7 +18,7 @@ use super::group_records::{KEY, bytes_of};
 use super::member_data::subscription_bytes;
 use crate::cluster::{OnWire as _, uuid_of};
 
-/// The kinds of keys, which stand in front of them.
+/// The record type IDs that prefix each key.
 const GROUP: i16 = 3;
 const MEMBER: i16 = 5;
 const TARGET_EPOCH: i16 = 6;
@@ -26,7 +26,7 @@ const TARGET: i16 = 7;
 const CURRENT: i16 = 8;
 const VALUE: Version = Version { number: 0, is_flexible: true };
 
-/// The key and the value of a record.
+/// Returns a record's key and value in Kafka's format.
 pub(super) fn translated(group: &str, record: &ConsumerRecord) -> (Bytes, Option<Bytes>) {
     let group_id = group.to_owned();
     match record {
@@ -156,7 +156,7 @@ mod tests {
         bytes.iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// The expected bytes are those of Apache Kafka 4.3.0 (`MessageUtil.toVersionPrefixedBytes`).
+    /// The expected bytes come from Apache Kafka 4.3.0 (`MessageUtil.toVersionPrefixedBytes`).
     #[test]
     fn the_records_of_a_group_have_kafkas_bytes() {
         let member = || Arc::new("m1".to_owned());

@@ -1,4 +1,4 @@
-//! Groups of the consumer protocol (KIP-848): ConsumerGroupHeartbeat and ConsumerGroupDescribe.
+//! The APIs of the consumer group protocol (KIP-848): ConsumerGroupHeartbeat and ConsumerGroupDescribe.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,8 @@ use super::{by_topic, reasons};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, millis_of, number_of, topic_of, uuid_of};
 
-/// From this version on a member makes its own id (KIP-1082); before, the coordinator does.
+/// The first version in which the client generates its own member ID (KIP-1082). In earlier versions, the coordinator assigns the
+/// ID.
 const WITH_OWN_ID: i16 = 1;
 
 pub(super) fn heartbeat(request: ConsumerGroupHeartbeatRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -122,7 +123,7 @@ fn of_member(member: DescribedMember, cluster: &BrokerCluster<'_>) -> Member {
         subscribed_topic_names: member.topics,
         assignment: partitions(member.assignment, cluster),
         target_assignment: partitions(member.target, cluster),
-        // A member with the consumer protocol.
+        // Member type 1 means that the member uses the consumer protocol.
         member_type: 1,
         ..Default::default()
     }

@@ -1,6 +1,7 @@
-//! DescribeConfigs: every key that Kafka defines, each with its value in all layers that have one.
+//! DescribeConfigs, which returns every key that Kafka defines, with its value from each configuration source that sets it.
 //!
-//! The model knows the keys that have an effect, and answers with one layer of each. The others are stored or have Kafka's default.
+//! The model only knows the keys that affect the simulation, and reports one source per key. Every other key has either a stored
+//! value or Kafka's default.
 //!
 //! Source: KIP-226; Kafka's `ConfigHelper`, `DynamicBrokerConfig.brokerConfigSynonyms`.
 
@@ -23,7 +24,7 @@ use crate::definitions::{self, Definition};
 
 const MIN_ISR: &str = "min.insync.replicas";
 
-/// Kafka's number for a layer.
+/// Returns Kafka's code for a configuration source.
 fn source_number(source: ConfigSource) -> i8 {
     match source {
         ConfigSource::Topic => 1,
@@ -43,7 +44,7 @@ pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -
         let mut replies = replies.into_iter();
         let results = request.resources.iter().map(|item| {
             let configs = known(item).and_then(|resource| {
-                // The values in force are those of the layers, which have more than the model answers with.
+                // Take the effective values from `Layers`, which covers more keys than the model's response.
                 replies.next().map_or(Err(ErrorCode::UnknownServerError), |reply| reply.result)?;
                 Ok(Layers(cluster).describe(&resource))
             });
@@ -80,7 +81,7 @@ fn answer(
     }
 }
 
-/// The configurations as one broker sees them.
+/// One broker's view of the configuration sources.
 struct Layers<'c>(&'c BrokerCluster<'c>);
 
 impl Layers<'_> {
@@ -97,7 +98,7 @@ impl Layers<'_> {
                 };
                 definitions::of(Owner::Broker).map(of_server).collect()
             }
-            // For all brokers together only what is set for them.
+            // The cluster-wide resource lists only the keys that were set as cluster-wide defaults.
             ConfigResource::Cluster => {
                 let set = definitions::of(Owner::Broker).filter_map(|key| {
                     let value = self.dynamic(resource, key.name)?;
@@ -117,7 +118,8 @@ impl Layers<'_> {
         entry(key, synonyms, self.0.file.1.get(key.name))
     }
 
-    /// A server's key in all layers that have it, the one in force first. `names`: the key, then those that it overrides.
+    /// Returns a broker key's value from every source that sets it, starting with the effective value. `names` holds the key
+    /// followed by the synonyms that it overrides.
     fn of_server(&self, names: &[&'static str]) -> Vec<DescribeConfigsSynonym> {
         let all_of = |source: ConfigSource, value_of: &dyn Fn(&str) -> Option<String>| -> Vec<DescribeConfigsSynonym> {
             names.iter().filter_map(|name| Some(synonym(name, value_of(name)?, source))).collect()
@@ -126,19 +128,20 @@ impl Layers<'_> {
         all.extend(all_of(ConfigSource::DynamicDefault, &|name| self.dynamic(&ConfigResource::Cluster, name)));
         all.extend(all_of(ConfigSource::Static, &|name| self.of_file(name)));
         all.extend(all_of(ConfigSource::Default, &|name| self.default_of(name)));
-        // As in Kafka: a default of a key that is overridden counts only behind a value of the key itself.
+        // As in Kafka, an overridden synonym is only listed after a value of the key itself.
         let first = all.iter().position(|synonym| Some(synonym.name.as_str()) == names.first().copied()).unwrap_or(all.len());
         all.split_off(first)
     }
 
     fn dynamic(&self, resource: &ConfigResource, name: &str) -> Option<String> {
         let set = self.0.image.config_of(resource).find(|(key, _)| *key == name).map(|(_, value)| value.to_owned());
-        // With eligible leader replicas the cluster has one value from its start on, which the controller reads from its file (KIP-966).
+        // With eligible leader replicas, a cluster-wide value always exists. The controller initializes it from its configuration
+        // file (KIP-966).
         let is_given = name == MIN_ISR && *resource == ConfigResource::Cluster && self.0.variants.elr.is_on();
         set.or_else(|| is_given.then(|| self.0.file.1.min_insync_replicas.to_string()))
     }
 
-    /// The value in the broker's file, with the model's key; `None` if the model has no such key.
+    /// Returns the value in the broker's configuration file and the model's key for it, or `None` if the key is not modeled.
     fn in_file(&self, name: &str) -> Option<(String, &'static Key)> {
         let (own, topics) = self.0.file;
         let value = match SYNONYMS.iter().find(|synonym| synonym.server == name && synonym.factor == 1) {
@@ -148,9 +151,9 @@ impl Layers<'_> {
         if let (value, Lookup::Modelled(key)) = value { Some((value, key)) } else { None }
     }
 
-    /// What the broker's file sets. The defaults of both profiles count as not set.
+    /// Returns the value that the broker's configuration file sets. A value that equals either profile's default counts as unset.
     fn of_file(&self, name: &str) -> Option<String> {
-        // What the file of any broker has.
+        // Every broker's configuration file sets these keys.
         let (host, port) = self.0.address(self.0.me);
         match name {
             "node.id" | "broker.id" => return Some(self.0.me.0.to_string()),
@@ -165,24 +168,25 @@ impl Layers<'_> {
 
     fn default_of(&self, name: &str) -> Option<String> {
         let kafkas = definitions::find(Owner::Broker, name)?.default?;
-        // The profile `fast` has defaults of its own.
+        // The `fast` profile has its own defaults.
         let own = self.in_file(name).filter(|(value, key)| value == key.fast && value != key.kafka);
         Some(own.map_or_else(|| kafkas.to_owned(), |(value, _)| value))
     }
 }
 
-/// The server's key for the default of a topic's. Source: `ServerTopicConfigSynonyms`.
+/// Returns the broker key that provides the default for a topic key. Source: `ServerTopicConfigSynonyms`.
 fn server_name(topic_key: &str) -> Option<&'static str> {
     if topic_key == "segment.jitter.ms" {
         return Some("log.roll.jitter.ms");
     }
-    // Of several names for one default the finest unit counts, which is the last one here.
+    // If a default has several names, use the name with the finest unit, which is listed last.
     let modelled = SYNONYMS.iter().rev().find(|synonym| synonym.topic == topic_key).map(|synonym| synonym.server);
     let of_server = |name: &str| definitions::find(Owner::Broker, name).map(|same| same.name);
     modelled.or_else(|| of_server(topic_key)).or_else(|| of_server(&format!("log.{topic_key}")))
 }
 
-/// A server's key, and the coarser ones that count without it. Source: `DynamicBrokerConfig.brokerConfigSynonyms`.
+/// Returns a broker key followed by the coarser synonyms that apply when the key is unset. Source:
+/// `DynamicBrokerConfig.brokerConfigSynonyms`.
 fn broker_names(name: &'static str) -> Vec<&'static str> {
     match name {
         "log.roll.ms" => vec![name, "log.roll.hours"],
@@ -208,7 +212,7 @@ fn of_group(key: &str, value: &str) -> DescribeConfigsResourceResult {
     }
 }
 
-/// `default`: the value without any synonym, if it is not Kafka's.
+/// Builds the response entry for a key. `default` replaces Kafka's default when no synonym has a value.
 fn entry(key: &Definition, synonyms: Vec<DescribeConfigsSynonym>, default: Option<String>) -> DescribeConfigsResourceResult {
     let first = synonyms.first();
     let value = first.and_then(|first| first.value.clone()).or(default).or_else(|| key.default.map(str::to_owned));

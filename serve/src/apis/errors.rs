@@ -1,6 +1,6 @@
-//! Error codes that clients of older versions do not know, and what Kafka tells them instead.
+//! Replaces error codes that older clients do not know with the codes that Kafka sends them instead.
 //!
-//! A code that a client does not know is an unknown server error for it, at which most give up where they should try again.
+//! A client treats an unrecognized code as an unknown server error, and most clients then fail when they should retry.
 //!
 //! Source: Kafka's `KafkaApis`, `ReplicaManager`, `OffsetMetadataManager`, `AddPartitionsToTxnManager`.
 
@@ -10,13 +10,13 @@ use tribunal_wire::Version;
 
 use crate::call::CallPlan;
 
-/// The key of the API, the first version that knows the error, the error, and the one for earlier versions.
+/// Each row holds the API key, the first version that supports the error, the error, and its replacement in earlier versions.
 const TABLE: &[(i16, i16, ErrorCode, ErrorCode)] = &[
     (0, 11, ErrorCode::TransactionAbortable, ErrorCode::InvalidTxnState),
     (1, 6, ErrorCode::KafkaStorageError, ErrorCode::NotLeaderOrFollower),
     (2, 5, ErrorCode::OffsetNotAvailable, ErrorCode::LeaderNotAvailable),
     (8, 9, ErrorCode::GroupIdNotFound, ErrorCode::IllegalGeneration),
-    // Members of the consumer protocol have to commit with version 9 at least.
+    // Members that use the consumer protocol must commit with version 9 or later.
     (8, 9, ErrorCode::StaleMemberEpoch, ErrorCode::UnsupportedVersion),
     (22, 4, ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch),
     (24, 2, ErrorCode::ProducerFenced, ErrorCode::InvalidProducerEpoch),
@@ -26,14 +26,14 @@ const TABLE: &[(i16, i16, ErrorCode, ErrorCode)] = &[
     (28, 4, ErrorCode::TransactionAbortable, ErrorCode::InvalidTxnState),
 ];
 
-/// The same plan, whose answer has only errors that this version knows.
+/// Wraps a plan so that its response only contains error codes that the request's version supports.
 pub(super) fn for_version(plan: CallPlan, key: i16, at: Version) -> CallPlan {
     let is_needed = TABLE.iter().any(|(api, since, ..)| *api == key && at.number < *since);
     match plan {
         CallPlan::Ask(requests, finish) if is_needed => {
             let finish = move |mut responses: Vec<Response>, cluster: &crate::cluster::BrokerCluster<'_>| {
                 responses.iter_mut().for_each(|response| each_error(response, &|error| *error = known(*error, key, at)));
-                // The answer to one request may lead to another.
+                // A response may trigger a follow-up request, whose errors also need to be replaced.
                 for_version(finish(responses, cluster), key, at)
             };
             CallPlan::Ask(requests, Box::new(finish))
@@ -48,7 +48,7 @@ fn known(error: ErrorCode, key: i16, at: Version) -> ErrorCode {
     TABLE.iter().find(is_it).map_or(error, |(.., instead)| *instead)
 }
 
-/// Calls `change` with each error of a response whose API is in the table.
+/// Calls `change` on each error code in a response whose API appears in the table.
 fn each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
     match response {
         Response::Produce(produced) => {

@@ -1,4 +1,4 @@
-//! Fetch, with the sessions of its clients.
+//! The Fetch API, including fetch sessions.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ pub(super) fn fetch(request: FetchRequest, call: &ClientCall<'_>) -> CallPlan {
             let from = FetchPartition {
                 partition: TopicPartition::default(),
                 current_leader_epoch: epoch_of(item.current_leader_epoch),
-                // A position below 0 is out of range, as one behind the end is.
+                // A negative offset is out of range, just like an offset beyond the log end.
                 fetch_offset: offset_of(item.fetch_offset).unwrap_or(Offset(u64::MAX)),
                 last_fetched_epoch: epoch_of(item.last_fetched_epoch),
                 log_start_offset: Offset::ZERO,
@@ -66,7 +66,7 @@ pub(super) fn fetch(request: FetchRequest, call: &ClientCall<'_>) -> CallPlan {
     let isolation = if request.isolation_level == 1 { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
     let query = Query {
         replica: None,
-        // An unknown partition does not end the wait for the others, or its consumer would ask without a pause.
+        // An unknown partition must not end the wait for the other partitions, or the consumer would fetch in a tight loop.
         max_wait: if partitions.is_empty() { Duration::ZERO } else { millis_of(request.max_wait_ms) },
         min_bytes: u32::try_from(request.min_bytes).unwrap_or(0),
         max_bytes: u32::try_from(request.max_bytes).unwrap_or(0).min(call.fetch_max),
@@ -146,7 +146,8 @@ fn partition_data(index: i32, fetched: FetchedPartition, last_stable: Offset, is
         partition_index: index,
         error_code: number_of(fetched.error),
         high_watermark: if has_error { -1 } else { fetched.high_watermark.on_wire() },
-        // Clients with `read_committed` take it for the end of the partition. Another batch may have moved it since the read.
+        // `read_committed` clients treat the last stable offset as the end of the partition. Another batch may have advanced it
+        // since the read.
         last_stable_offset: if has_error { -1 } else { last_stable.min(fetched.high_watermark).on_wire() },
         log_start_offset: if has_error { -1 } else { fetched.log_start_offset.on_wire() },
         diverging_epoch: diverging.unwrap_or_default(),
@@ -158,7 +159,7 @@ fn partition_data(index: i32, fetched: FetchedPartition, last_stable: Offset, is
     }
 }
 
-/// The batches behind each other; a single one is not copied.
+/// Concatenates the batches. A single batch is returned without copying.
 fn joined(batches: Vec<Bytes>) -> Bytes {
     match <[Bytes; 1]>::try_from(batches) {
         Ok([batch]) => batch,

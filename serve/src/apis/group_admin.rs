@@ -1,4 +1,4 @@
-//! What operators ask about groups: ListGroups, DescribeGroups, DeleteGroups.
+//! The admin APIs for groups: ListGroups, DescribeGroups and DeleteGroups.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use super::reasons;
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::number_of;
 
-/// Before this version of DescribeGroups an unknown group is one in the state "Dead" (KIP-1043).
+/// Before this version, DescribeGroups reports an unknown group as being in the "Dead" state (KIP-1043).
 const KNOWS_UNKNOWN: i16 = 6;
 
 pub(super) fn list_groups(request: ListGroupsRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -85,7 +85,7 @@ fn described(group_id: String, result: Result<GroupReply, ErrorCode>, at: Versio
         group_instance_id: member.instance.as_deref().cloned(),
         client_id: member.client.to_string(),
         client_host: "/127.0.0.1".to_owned(),
-        // In a rebalance they are being decided, and Kafka tells neither.
+        // Like Kafka, omit the member's metadata and assignment during a rebalance, because neither is final yet.
         member_metadata: member.subscription.as_ref().map(subscription_bytes).unwrap_or_default(),
         member_assignment: member.subscription.as_ref().map(|_| assignment_bytes(&member.assignment)).unwrap_or_default(),
         ..Default::default()

@@ -1,6 +1,7 @@
-//! The records of `__consumer_offsets` as Kafka writes them, for the tools that read the topic.
+//! Encodes the records of `__consumer_offsets` in Kafka's format, for tools that read the topic.
 //!
-//! The coordinator of the model has a short form of its own, which is translated. What cannot be read stays as it is.
+//! The simulated coordinator writes its own compact format, which this module translates. Records that cannot be decoded are left
+//! unchanged.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 
@@ -22,17 +23,17 @@ use super::groups::untyped;
 use super::member_data::{assignment_bytes, subscription_bytes};
 use crate::cluster::{BrokerCluster, OnWire as _, uuid_of};
 
-/// The kinds of keys, which stand in front of them.
+/// The record type IDs that prefix each key.
 const OFFSET_COMMIT: i16 = 1;
 const GROUP_METADATA: i16 = 2;
 pub(super) const KEY: Version = Version { number: 0, is_flexible: false };
 const OFFSET_VALUE: Version = Version { number: 4, is_flexible: true };
 const GROUP_VALUE: Version = Version { number: 3, is_flexible: false };
 
-/// A batch of the topic with the same offsets.
+/// Translates a `__consumer_offsets` batch into Kafka's format, preserving its offsets.
 pub(super) fn translated(batch: Bytes, cluster: &BrokerCluster<'_>) -> Bytes {
     let Ok(RecordBatch { header, records, .. }) = RecordBatch::decode(batch.clone()) else { return batch };
-    // The markers of transactions are the same everywhere.
+    // Transaction markers already use Kafka's format.
     if header.attributes.is_control() {
         return batch;
     }
@@ -64,7 +65,7 @@ fn translated_record(record: Record, cluster: &BrokerCluster<'_>) -> Record {
     Record { key: Some(key), value, ..record }
 }
 
-/// A message behind the number of its kind or version.
+/// Serializes a message, prefixed with its record type or version number.
 pub(super) fn bytes_of(number: i16, message: &impl Wire, at: Version) -> Bytes {
     let mut out = number.to_be_bytes().to_vec();
     message.write(&mut out, at);
@@ -97,7 +98,7 @@ fn of_group(group: &GroupMetadataValue) -> WireGroup {
 
 fn of_member(member: &GroupMetadataMember) -> MemberMetadata {
     let millis = |time: Duration| i32::try_from(time.as_millis()).unwrap_or(i32::MAX);
-    // The protocol in use comes first.
+    // The group's selected protocol is first in the list.
     let subscription = member.protocols.first().map_or_else(Subscription::default, |(_, subscription)| subscription.clone());
     MemberMetadata {
         member_id: member.member.to_string(),

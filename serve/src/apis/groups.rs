@@ -1,4 +1,4 @@
-//! Groups of the classic protocol: FindCoordinator, JoinGroup, SyncGroup, Heartbeat, LeaveGroup.
+//! The APIs of the classic group protocol: FindCoordinator, JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 
 use std::sync::Arc;
 
@@ -20,9 +20,9 @@ use super::member_data::{assignment_bytes, assignment_of, subscription_bytes, su
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{OnWire as _, millis_of, number_of};
 
-/// The first version with the ids of several groups.
+/// The first version of FindCoordinator that can look up several groups.
 const BATCHED: i16 = 4;
-/// Clients before this version of JoinGroup do not know MEMBER_ID_REQUIRED (KIP-394).
+/// The first version of JoinGroup that supports MEMBER_ID_REQUIRED (KIP-394).
 const KNOWS_MEMBER_IDS: i16 = 4;
 
 pub(super) fn find_coordinator(request: FindCoordinatorRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -67,7 +67,7 @@ fn answer_coordinators(mut coordinators: Vec<Coordinator>, at: Version) -> CallP
     let Some(Coordinator { node_id, host, port, error_code, error_message, .. }) = coordinators.pop() else {
         return CallPlan::Close;
     };
-    // In these versions Kafka adds the text of the error, and librdkafka shows it.
+    // In these versions Kafka includes the error message, and librdkafka displays it.
     let texts = [
         (ErrorCode::GroupAuthorizationFailed, "Group authorization failed."),
         (ErrorCode::TransactionalIdAuthorizationFailed, "Transactional Id authorization failed."),
@@ -77,18 +77,20 @@ fn answer_coordinators(mut coordinators: Vec<Coordinator>, at: Version) -> CallP
     CallPlan::answer(&FindCoordinatorResponse { node_id, host, port, error_code, error_message, ..Default::default() }, at)
 }
 
-/// The protocol type of consumers.
+/// The protocol type that consumers use.
 pub(super) const CONSUMER: &str = "consumer";
-/// Stands between a type and a name. Neither can have it.
+/// Separates a protocol type from a protocol name. Neither can contain this character.
 const TYPE_END: char = '\0';
 
-/// The name of a protocol with its type. The coordinator of the model has consumers alone, and knows no types; but a worker of Kafka Connect
-/// must not get into a group of consumers, and with such a name it has no protocol in common with them.
+/// Prefixes a protocol name with its type, unless the type is `consumer`.
+///
+/// The simulated coordinator has no notion of protocol types, but a Kafka Connect worker must not be able to join a consumer group.
+/// The prefix ensures that the worker has no protocol in common with the consumers.
 fn typed(protocol_type: &str, name: String) -> String {
     if protocol_type == CONSUMER { name } else { format!("{protocol_type}{TYPE_END}{name}") }
 }
 
-/// The type of a protocol, and its name for clients.
+/// Splits a prefixed protocol name into the protocol type and the name that clients see.
 pub(super) fn untyped(name: &str) -> (&str, String) {
     let (protocol_type, name) = name.split_once(TYPE_END).unwrap_or((CONSUMER, name));
     (protocol_type, name.to_owned())
@@ -105,7 +107,7 @@ pub(super) fn join_group(request: JoinGroupRequest, call: &ClientCall<'_>) -> Ca
         instance: request.group_instance_id.map(Arc::new),
         client: Arc::new(call.client.to_owned()),
         session_timeout,
-        // Version 0 has one time-out for both.
+        // Version 0 uses the session timeout as the rebalance timeout.
         rebalance_timeout: if request.rebalance_timeout_ms < 0 { session_timeout } else { millis_of(request.rebalance_timeout_ms) },
         protocols: protocols.collect(),
     };
@@ -128,7 +130,7 @@ fn join(query: JoinQuery, protocol_type: String, at: Version) -> CallPlan {
             error_code: number_of(reply.error),
             generation_id: reply.generation,
             protocol_type: reply.error.is_none().then_some(protocol_type),
-            // Before version 7 there was no null.
+            // The protocol name is not nullable before version 7.
             protocol_name: reply.protocol.map(|name| untyped(&name).1).or_else(|| (at.number < 7).then(String::new)),
             leader: reply.leader.to_string(),
             skip_assignment: reply.skip_assignment,
@@ -191,7 +193,7 @@ pub(super) fn leave_group(request: LeaveGroupRequest, call: &ClientCall<'_>) -> 
     };
     let instances: Vec<Option<InstanceId>> = members.iter().map(|(_, instance)| instance.clone()).collect();
     CallPlan::ask(LeaveQuery { group: Arc::new(request.group_id), members }, move |reply: LeaveReply, _| {
-        // With a list each member has an error of its own.
+        // In versions with a member list, each member has its own error code.
         let error = if has_list { reply.error } else { reply.error.or_else(|| reply.members.iter().find_map(|(_, error)| *error)) };
         let members = reply.members.iter().zip(instances).map(|((member, error), instance)| MemberResponse {
             member_id: member.to_string(),

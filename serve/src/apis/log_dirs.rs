@@ -1,4 +1,5 @@
-//! DescribeLogDirs: the sizes of the replicas on a broker. The model has no such request, and the answer is read from the logs themselves.
+//! DescribeLogDirs, which reports the size of each replica on a broker. The model has no such request, so the sizes are read
+//! directly from the logs.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::cluster::OnWire as _;
 
 pub(super) fn describe(request: DescribeLogDirsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // Any request that goes its way shows whether the broker answers.
+    // Send an empty Metadata request so that the client only gets a response if the broker is responsive.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
         if let Err(error) = cluster.need_on_cluster(Operation::Describe) {

@@ -1,8 +1,10 @@
-//! The data of classic members: what a member tells its group's leader in JoinGroup, and what the leader assigns in SyncGroup.
+//! Member data in the classic group protocol: the subscription that a member sends in JoinGroup, and the assignment that the group
+//! leader sends in SyncGroup.
 //!
-//! For Kafka's coordinator both are bytes, which only the clients read; the model has structs. So the bytes of consumers are read into
-//! those. Bytes that the struct cannot give back, as those of Kafka Connect or of an assignor with data of its own, go with it as the name
-//! of a topic that cannot exist. They are then in the group's records, too, and outlive a crash of the coordinator.
+//! Kafka's coordinator treats both as opaque bytes, but the model uses structs, so this module parses the bytes that consumers
+//! send. Some payloads cannot be reproduced from the struct, such as those from Kafka Connect or from an assignor with custom user
+//! data. Such a payload is stored in the struct as an invalid topic name. The payload therefore ends up in the group's records and
+//! survives a coordinator crash.
 //!
 //! Source: Kafka's `ConsumerProtocol`.
 
@@ -11,11 +13,11 @@ use tribunal::ids::PartitionIndex;
 use tribunal::protocol::{NamedPartition, Subscription};
 use tribunal_wire::{Reader, Version, Wire as _, WireError};
 
-/// The first character of a name that carries bytes. No topic can have it.
+/// The first character of a fake topic name that carries raw bytes. No real topic name can contain this character.
 const CARRIER: char = '\0';
 const PLAIN: Version = Version { number: 0, is_flexible: false };
 
-/// A member's subscription.
+/// Parses a member's subscription.
 pub(super) fn subscription_of(bytes: &Bytes) -> Subscription {
     let mut read = read_subscription(bytes).unwrap_or_default();
     if subscription_bytes(&read) != *bytes {
@@ -24,7 +26,7 @@ pub(super) fn subscription_of(bytes: &Bytes) -> Subscription {
     read
 }
 
-/// The bytes of a subscription: those that the client sent, or what the model's own consumers would send.
+/// Returns the subscription bytes that the client originally sent, or the bytes that a simulated consumer would send.
 pub(super) fn subscription_bytes(subscription: &Subscription) -> Bytes {
     if let Some(carried) = carried(&subscription.owned) {
         return carried;
@@ -39,7 +41,7 @@ pub(super) fn subscription_bytes(subscription: &Subscription) -> Bytes {
     out.into()
 }
 
-/// The partitions that the leader assigns to a member.
+/// Parses the partitions that the group leader assigned to a member.
 pub(super) fn assignment_of(bytes: &Bytes) -> Vec<NamedPartition> {
     let mut partitions = read_assignment(bytes).unwrap_or_default();
     if assignment_bytes(&partitions) != *bytes {

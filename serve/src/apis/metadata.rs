@@ -1,4 +1,4 @@
-//! Metadata, DescribeCluster and DescribeTopicPartitions: the brokers with their addresses, topics, partitions and leaders.
+//! Metadata, DescribeCluster and DescribeTopicPartitions, which report broker addresses, topics, partitions and leaders.
 
 use tribunal::error::ErrorCode;
 use tribunal::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -19,7 +19,7 @@ use tribunal_wire::{Uuid, Version};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, code, number_of, topic_of, uuid_of};
 
-/// The first version that asks for topics by their ids. Those before have a field for them, and refuse it.
+/// The first version that can request topics by ID. Earlier versions have the field but reject requests that use it.
 const TOPIC_IDS: i16 = 12;
 
 pub(super) fn metadata(request: MetadataRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -29,16 +29,16 @@ pub(super) fn metadata(request: MetadataRequest, call: &ClientCall<'_>) -> CallP
         return refused_metadata(request, at);
     }
     let (mut topics, mut unknown) = (Vec::new(), Vec::new());
-    // Before version 1 there was no null, and an empty list stood for all topics.
+    // In version 0 the topic list is not nullable, and an empty list means all topics.
     let all = request.topics.as_ref().is_none_or(|topics| topics.is_empty() && at.number == 0);
     for topic in request.topics.into_iter().flatten() {
-        // A topic with an id is asked by it, and its name is null or empty.
+        // A topic that is requested by ID has a null or empty name.
         if topic.topic_id == Uuid::default() {
             topics.extend(topic.name);
             continue;
         }
         match topic_of(topic.topic_id).and_then(|id| call.cluster.image.topic(id)) {
-            // An id is no secret, but the name that belongs to it is.
+            // A topic ID is not confidential, but the topic's name is.
             Some(known) => match call.cluster.need(Operation::Describe, ResourceKind::Topic, &known.name) {
                 Ok(()) => topics.push(known.name.clone()),
                 Err(error) => unknown.push((topic.topic_id, error)),
@@ -61,7 +61,7 @@ pub(super) fn metadata(request: MetadataRequest, call: &ClientCall<'_>) -> CallP
     })
 }
 
-/// Each topic of the request has the error of the whole.
+/// Builds a response that repeats the request-level error for every topic.
 fn refused_metadata(request: MetadataRequest, at: Version) -> CallPlan {
     let topics = request.topics.into_iter().flatten().map(|topic| MetadataResponseTopic {
         error_code: ErrorCode::InvalidRequest.number(),
@@ -115,7 +115,7 @@ fn topic_of_answer(topic: MetadataTopic, alive: BrokerSet) -> MetadataResponseTo
     }
 }
 
-/// The endpoints that DescribeCluster can ask for (KIP-919). A client asks a controller for the controllers.
+/// The endpoint types that DescribeCluster can request (KIP-919). Only a controller can describe the controller endpoints.
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
@@ -163,7 +163,7 @@ pub(super) fn describe_topic_partitions(request: DescribeTopicPartitionsRequest,
         reply.topics.sort_by(|one, other| one.name.cmp(&other.name));
         let (mut topics, mut count, mut next) = (Vec::new(), 0, None);
         for topic in reply.topics.iter().filter(|topic| topic.name >= first.0) {
-            // The answer has a limited number of partitions, and says where the next one should begin.
+            // The response holds a limited number of partitions and includes a cursor for the next page.
             if count == limit {
                 next = Some((topic.name.clone(), 0));
                 break;
@@ -211,7 +211,8 @@ fn described(partition: &MetadataPartition, alive: BrokerSet) -> DescribeTopicPa
     }
 }
 
-/// Clients cannot reach the controllers, so they are told any broker, which forwards what it gets for them (KIP-590).
+/// Returns a live broker to advertise as the controller. Clients cannot reach the controllers, so brokers forward requests to them
+/// (KIP-590).
 fn controller_id(alive: BrokerSet) -> i32 {
     alive.iter().next().map_or(-1, BrokerId::on_wire)
 }

@@ -1,9 +1,10 @@
-//! The APIs that are served, one file for each family.
+//! The supported Kafka APIs, with one file per API family.
 //!
-//! A handler gets a request as the client sent it, and returns what to ask the broker for ([`CallPlan`]). It checks nothing that the broker
-//! checks. What it has to decide itself is what the model has no words for: topics by name or id, and values that stand for a default.
+//! A handler receives the client's request and returns a [`CallPlan`] that describes which requests to send to the simulated
+//! broker. Handlers do not repeat the broker's validation. They only resolve what the model cannot express, such as topics
+//! identified by name or ID, and sentinel values that select a default.
 
-#![allow(clippy::needless_pass_by_value, reason = "every handler owns its request, whether it keeps a part of it or not")]
+#![allow(clippy::needless_pass_by_value, reason = "all handlers take the request by value, even those that do not consume it")]
 
 mod acls;
 mod alter_log_dirs;
@@ -38,13 +39,13 @@ use crate::call::{CallPlan, ClientCall};
 
 macro_rules! handlers {
     ($($key:literal $module:ident $request:ident => $handler:path;)*) => {
-        /// The keys of the APIs that are served.
+        /// The keys of the supported APIs.
         pub(crate) const SERVED: &[i16] = &[$($key),*];
 
-        /// Reads the body of a request and begins to serve it. What stands behind the last field is ignored: librdkafka sends 3 bytes
-        /// too many with some requests.
+        /// Parses a request body and starts handling the request. Bytes after the last field are ignored, because librdkafka
+        /// appends 3 extra bytes to some requests.
         ///
-        /// Errors: the body is not one of this API.
+        /// Returns an error if the body is not a valid request for this API.
         pub(crate) fn begin(key: i16, input: &mut Reader, call: &ClientCall<'_>) -> Result<CallPlan, WireError> {
             let plan = match key {
                 $($key => $handler(messages::$module::$request::read(input, call.at)?, call),)*
@@ -113,11 +114,11 @@ handlers! {
     81 remove_raft_voter RemoveRaftVoterRequest => voters::remove;
 }
 
-/// An API with its version, if it is served.
+/// Whether the server supports a given API and version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ServedApi {
     Yes(Version),
-    /// ApiVersions in a version that is not known here, which has an answer all the same.
+    /// An ApiVersions request with an unsupported version, which still gets a response.
     OtherVersions,
     No,
 }
@@ -133,7 +134,7 @@ pub(crate) fn served(key: i16, version: i16) -> ServedApi {
     }
 }
 
-/// Groups items of the same topic that follow each other.
+/// Groups consecutive items that belong to the same topic.
 fn by_topic<T>(items: impl Iterator<Item = (String, T)>) -> Vec<(String, Vec<T>)> {
     let mut topics: Vec<(String, Vec<T>)> = Vec::new();
     for (topic, item) in items {

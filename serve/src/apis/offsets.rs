@@ -18,10 +18,12 @@ use tribunal_wire::messages::offset_for_leader_epoch::{
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{OnWire as _, epoch_of, number_of};
 
-/// What a time stands for that is none. `None`: an offset of tiered storage, which no partition has: the last one there (-5, KIP-1005) and
-/// the first that is still to be moved (-6, KIP-1023).
+/// Converts a ListOffsets timestamp, which may be a negative sentinel, into an offset specification.
+///
+/// Returns `None` for the tiered storage offsets, which no simulated partition has: the latest tiered offset (-5, KIP-1005) and the
+/// earliest offset pending upload (-6, KIP-1023).
 fn spec_of(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<OffsetSpec>, ErrorCode> {
-    // The first version that knows it. Source: `ListOffsetsRequest.validateMinVersionForTimestamp`.
+    // Find the first version that supports this sentinel. Source: `ListOffsetsRequest.validateMinVersionForTimestamp`.
     let since = match timestamp {
         -3 => 7,
         -4 => 8,
@@ -35,7 +37,7 @@ fn spec_of(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<Of
     Ok(Some(match (timestamp, is_committed) {
         (-1, false) => OffsetSpec::Latest,
         (-1, true) => OffsetSpec::LastStable,
-        // The first offset on the broker's own disk (-4) is that of the log without tiered storage.
+        // Without tiered storage, the earliest local offset (-4) equals the log start offset.
         (-2 | -4, _) => OffsetSpec::Earliest,
         (-3, _) => OffsetSpec::MaxTimestamp,
         (-5 | -6, _) => return Ok(None),
@@ -47,7 +49,7 @@ fn spec_of(timestamp: i64, is_committed: bool, version: i16) -> Result<Option<Of
 
 pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // For each partition its answer, unless the broker is asked for it.
+    // `ready` holds the result for each partition, or `None` if the result must come from the broker.
     let (mut partitions, mut ready) = (Vec::new(), Vec::new());
     for topic in &request.topics {
         for item in &topic.partitions {
@@ -78,7 +80,7 @@ pub(super) fn list_offsets(request: ListOffsetsRequest, call: &ClientCall<'_>) -
     })
 }
 
-/// `None`: there is no such offset.
+/// Builds the response for one partition. `Ok(None)` means that the requested offset does not exist.
 fn listed_offset(partition_index: i32, listed: Result<Option<ListedOffset>, ErrorCode>) -> ListOffsetsPartitionResponse {
     let answer = ListOffsetsPartitionResponse { partition_index, ..Default::default() };
     let error = listed.as_ref().map_or_else(|error| Some(*error), |listed| listed.and_then(|listed| listed.error));

@@ -1,4 +1,4 @@
-//! Produce. The records stay bytes: the log of the leader judges them.
+//! The Produce API. Record batches are passed on as raw bytes, and the leader's log validates them.
 
 use std::sync::Arc;
 
@@ -23,9 +23,9 @@ use super::metadata::is_internal;
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, millis_of};
 
-/// From this version on the leader adds a partition to the transaction, and the client does not (KIP-890).
+/// The first version in which the leader, rather than the client, adds a partition to the transaction (KIP-890).
 const ADDED_BY_LEADER: i16 = 12;
-/// The first version with zstd.
+/// The first version that supports zstd compression.
 const WITH_ZSTD: i16 = 7;
 
 pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -37,15 +37,15 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
         _ => return refuse(&request, ErrorCode::InvalidRequiredAcks, at),
     };
     let mut partitions = Vec::new();
-    // For each partition of the request, why it does not get to the broker.
+    // For each partition in the request, `refused` holds the error if the partition is rejected before it reaches the broker.
     let mut refused = Vec::new();
     for topic in &request.topic_data {
         for item in &topic.partition_data {
             let partition = call.cluster.partition_to(Operation::Write, &topic.name, topic.topic_id, item.index);
-            // An operator's tool may write there, by this name alone (`AdminUtils.ADMIN_CLIENT_ID`).
+            // Only the admin client ID (`AdminUtils.ADMIN_CLIENT_ID`) may write to internal topics.
             let is_closed = |partition: &TopicPartition| {
                 let name = call.cluster.name(partition.topic);
-                // Without the right the broker refuses it for that.
+                // If the client lacks write permission, the broker returns an authorization error instead.
                 is_internal(&name)
                     && call.client != "__admin_client"
                     && call.cluster.need(Operation::Write, ResourceKind::Topic, &name).is_ok()
@@ -71,7 +71,7 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
         partitions,
     };
     if acks == Acks::None {
-        // Without an answer the client learns of an error by the end of its connection.
+        // With acks=0 there is no response, so the broker signals an error by closing the connection.
         return if is_refused { CallPlan::Close } else { CallPlan::Tell(query.into()) };
     }
     if query.partitions.is_empty() {
@@ -80,10 +80,10 @@ pub(super) fn produce(request: ProduceRequest, call: &ClientCall<'_>) -> CallPla
     CallPlan::ask(query, move |reply: Reply, cluster| answer(&request, refused, &mut reply.partitions.into_iter(), cluster, at))
 }
 
-/// The only batch of a partition, if it has the form that this version allows. A batch of an older format is not damaged, so its producer
-/// must not send it again. Source: `ProduceRequest.validateRecords`.
+/// Checks that a partition's records form exactly one batch in a format that the request version allows. A batch in an older format
+/// is invalid rather than corrupt, so the producer must not retry it. Source: `ProduceRequest.validateRecords`.
 fn one_batch(records: Option<&Bytes>, at: Version) -> Result<Bytes, ErrorCode> {
-    /// The place of the format's number, which all formats have in common.
+    /// The position of the magic byte, which is the same in all record formats.
     const FORMAT: usize = 16;
     let records = records.filter(|records| !records.is_empty()).ok_or(ErrorCode::InvalidRecord)?;
     if records.get(FORMAT).is_some_and(|format| *format != 2) {
@@ -97,8 +97,8 @@ fn one_batch(records: Option<&Bytes>, at: Version) -> Result<Bytes, ErrorCode> {
     if has_more { Err(ErrorCode::InvalidRecord) } else { Ok(records.clone()) }
 }
 
-/// Why a batch was refused, and which of its records are at fault: clients send the others again, or report them apart. `None`: Kafka says
-/// no more than the error. Source: `LogValidator`.
+/// Returns the invalid records in a rejected batch, together with an error message. Clients retry the valid records or report them
+/// separately. Returns `None` if Kafka sends only the error code. Source: `LogValidator`.
 fn record_errors(
     error: ErrorCode,
     records: Option<&Bytes>,
@@ -144,7 +144,7 @@ fn record_errors(
     }
 }
 
-/// The answer has the partitions of the request in their order. `reply` has those that were not refused.
+/// Builds the response, with the partitions in request order. `reply` covers only the partitions that reached the broker.
 fn answer(
     request: &ProduceRequest,
     refused: Vec<Option<ErrorCode>>,

@@ -1,4 +1,4 @@
-//! InitProducerId: the identity of an idempotent or transactional producer.
+//! InitProducerId, which assigns a producer ID and epoch to an idempotent or transactional producer.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ pub(super) fn init_producer_id(request: InitProducerIdRequest, call: &ClientCall
     })
 }
 
-/// The identity in a request; -1 stands for none.
+/// Converts the producer ID and epoch from a request. Returns `None` if either is -1.
 pub(super) fn identity_of(id: i64, epoch: i16) -> Option<ProducerIdentity> {
     let (id, epoch) = (u64::try_from(id).ok()?, u16::try_from(epoch).ok()?);
     Some(ProducerIdentity { id: ProducerId(id), epoch: ProducerEpoch(epoch) })

@@ -1,9 +1,10 @@
-//! Why the controller refused something, in Kafka's words.
+//! Kafka's error messages for requests that the controller rejects.
 //!
-//! The model answers with error codes alone. Where Kafka says more, the request and the metadata tell what. `None`: Kafka has no text of its
-//! own, and clients print the one that belongs to the code.
+//! The model returns only error codes. Where Kafka adds a message, these functions reconstruct it from the request and the cluster
+//! metadata. They return `None` if Kafka sends no message, in which case clients print the default text for the error code.
 //!
-//! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`, `ConfigurationControlManager`, `FeatureControlManager`, `Topic`.
+//! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`, `ConfigurationControlManager`, `FeatureControlManager`,
+//! `Topic`.
 
 use tribunal::config::{GroupTimings, Owner, SYNONYMS};
 use tribunal::controller::{CLUSTER_PARTITIONS_MAX, is_legal_topic_name};
@@ -29,18 +30,19 @@ pub(super) fn of_new_topic(error: ErrorCode, topic: &NewTopic, cluster: &BrokerC
     }
 }
 
-/// Too many partitions at once, or in all.
+/// Returns the message for exceeding the partition limit, either per request or for the whole cluster.
 fn of_size(cluster: &BrokerCluster<'_>) -> String {
     let present = cluster.image.partition_count();
     if present + 10_000 > CLUSTER_PARTITIONS_MAX {
-        return format!("A simulated cluster has at most {CLUSTER_PARTITIONS_MAX} partitions, and this one has {present}.");
+        return format!("A simulated cluster supports at most {CLUSTER_PARTITIONS_MAX} partitions, and this cluster already has \
+         {present}.");
     }
     "Unable to perform excessively large batch operation.".to_owned()
 }
 
 fn of_name(name: &str, cluster: &BrokerCluster<'_>) -> Option<String> {
     if is_legal_topic_name(name) {
-        // In the names of metrics a period is an underscore.
+        // Metric names replace periods with underscores, so two different topic names can collide.
         let in_metrics = |name: &str| name.replace('.', "_");
         let other = cluster.image.topics().find(|other| in_metrics(&other.name) == in_metrics(name))?;
         return Some(format!("Topic '{name}' collides with existing topic: {}", other.name));
@@ -70,7 +72,8 @@ fn of_replication_factor(topic: &NewTopic, cluster: &BrokerCluster<'_>) -> Strin
     format!("Unable to replicate the partition {factor} time(s): {why}")
 }
 
-/// `width`: the number of replicas that the partitions before have; `None`: that of the first one.
+/// Returns the message for an invalid replica assignment. `width` is the replication factor of the existing partitions, or `None`
+/// to use the first partition in `assignment`.
 fn of_assignment(assignment: &[Vec<BrokerId>], width: Option<usize>, cluster: &BrokerCluster<'_>) -> Option<String> {
     let width = width.or_else(|| assignment.first().map(Vec::len))?;
     assignment.iter().find_map(|replicas| {
@@ -118,7 +121,7 @@ pub(super) fn of_more_partitions(error: ErrorCode, more: &MorePartitions, cluste
     }
 }
 
-/// The changes of one resource, as keys with their new values.
+/// Returns the message for rejected configuration changes. `changes` holds the keys and new values for one resource.
 pub(super) fn of_configs(
     error: ErrorCode,
     resource: &ConfigResource,
@@ -194,5 +197,5 @@ pub(super) fn of_group(error: ErrorCode, group: &str) -> Option<String> {
     (error == ErrorCode::GroupIdNotFound).then(|| format!("Group {group} not found."))
 }
 
-/// What a client without the right is told.
+/// The error message that an unauthorized client receives.
 pub(super) const NO_RIGHT: &str = "Authorization failed.";

@@ -1,5 +1,5 @@
-//! Operations on replicas and the quorum: ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments, DescribeQuorum,
-//! and UpdateFeatures.
+//! The admin APIs for replicas and the metadata quorum: ElectLeaders, AlterPartitionReassignments, ListPartitionReassignments,
+//! DescribeQuorum and UpdateFeatures.
 
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, BrokerSet, PartitionIndex, ProcessId};
@@ -28,7 +28,7 @@ use super::{by_topic, reasons};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, FORWARDING_TIMEOUT, OnWire as _, broker_of, number_of};
 
-/// A result of the model is about an item as operators write it: `orders-0`.
+/// Parses a partition name such as `orders-0`, which is how the model identifies the items in a result.
 fn partition_of(item: &str) -> Option<NamedPartition> {
     let (topic, partition) = item.rsplit_once('-')?;
     Some(NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(partition.parse().ok()?) })
@@ -192,12 +192,12 @@ pub(super) fn update_features(request: UpdateFeaturesRequest, call: &ClientCall<
         let error = reply.0.first_error();
         let body = UpdateFeaturesResponse {
             error_code: number_of(error),
-            // The whole request has the error of the first feature at fault.
+            // The whole request fails with the error of the first invalid feature.
             error_message: reply.0.items.iter().find_map(|(feature, error)| {
                 let reason = reason(feature, *error)?;
                 Some(format!("The update failed for all features since the following feature had an error: {reason}"))
             }),
-            // Without an error each has its result, up to version 1.
+            // Versions 0 and 1 list a result for each feature if the request succeeds.
             results: if error.is_none() && at.number <= 1 { reply.0.items.iter().map(result).collect() } else { Vec::new() },
             ..Default::default()
         };

@@ -32,7 +32,7 @@ pub(super) fn create_topics(request: CreateTopicsRequest, call: &ClientCall<'_>)
         .iter()
         .map(|topic| {
             let misfit = misfit(topic);
-            // The controller judges the right for what gets to it.
+            // The controller authorizes the requests that reach it, so only the remaining requests are authorized here.
             let stays_here = request.validate_only || misfit.is_some();
             let may = call
                 .cluster
@@ -50,7 +50,8 @@ pub(super) fn create_topics(request: CreateTopicsRequest, call: &ClientCall<'_>)
     CallPlan::ask(query, move |reply: CreateReply, cluster| answer_created(&topics, refused, reply.topics, cluster, at))
 }
 
-/// What is wrong with the form of a new topic, which the model's request cannot have. Source: `ReplicationControlManager.createTopic`.
+/// Returns the error for a malformed topic that the model's request type cannot represent. Source:
+/// `ReplicationControlManager.createTopic`.
 fn misfit(topic: &CreatableTopic) -> Option<(ErrorCode, String)> {
     if topic.assignments.is_empty() {
         return None;
@@ -72,7 +73,8 @@ fn misfit(topic: &CreatableTopic) -> Option<(ErrorCode, String)> {
     Some((ErrorCode::InvalidReplicaAssignment, why))
 }
 
-/// `refused`: for each topic why the controller was not asked. `reply` has the others, in their order.
+/// Builds the CreateTopics response. `refused` holds the error for each topic that was not sent to the controller, and `reply`
+/// holds the results for the other topics in request order.
 fn answer_created(
     query: &[NewTopic],
     refused: Vec<Option<(ErrorCode, String)>>,
@@ -90,7 +92,7 @@ fn answer_created(
         let error = created.result.err();
         let (new, refused) = if error.is_none() { (Some(topic), None) } else { (None, Some(topic)) };
         let reason = || error.zip(refused).and_then(|(error, topic)| reasons::of_new_topic(error, topic, cluster));
-        // The broker may not have the topic yet, which another one has created; then the request says how large it is.
+        // This broker's metadata may not include the new topic yet. In that case, take the topic's size from the request.
         let width = |topic: &NewTopic| match topic.assignment.first() {
             Some(replicas) => (topic.assignment.len(), replicas.len()),
             None => (usize::try_from(topic.partitions).unwrap_or(0), usize::from(topic.replication_factor)),
@@ -114,7 +116,7 @@ fn answer_created(
     CallPlan::answer(&CreateTopicsResponse { topics: topics.collect(), ..Default::default() }, at)
 }
 
-/// A topic of a request; -1 partitions or replicas stand for the broker's defaults (KIP-464).
+/// Converts a requested topic. A partition count or replication factor of -1 selects the broker's default (KIP-464).
 fn new_topic(topic: &CreatableTopic, cluster: &BrokerCluster<'_>) -> NewTopic {
     let partitions =
         if topic.num_partitions == -1 { cluster.config.num_partitions } else { u32::try_from(topic.num_partitions).unwrap_or(0) };
@@ -124,7 +126,7 @@ fn new_topic(topic: &CreatableTopic, cluster: &BrokerCluster<'_>) -> NewTopic {
     };
     let mut assignment: Vec<_> = topic.assignments.iter().map(|item| (item.partition_index, brokers(&item.broker_ids))).collect();
     assignment.sort_by_key(|(index, _)| *index);
-    // Without a value a key has its default.
+    // A key with a null value keeps its default.
     let config = topic.configs.iter().filter_map(|config| Some((config.name.clone(), config.value.clone()?)));
     NewTopic {
         name: topic.name.clone(),
@@ -135,14 +137,14 @@ fn new_topic(topic: &CreatableTopic, cluster: &BrokerCluster<'_>) -> NewTopic {
     }
 }
 
-/// A broker that cannot exist stays in the list, so that the controller refuses it.
+/// Converts broker IDs. Invalid IDs stay in the list so that the controller rejects the request.
 fn brokers(numbers: &[i32]) -> Vec<BrokerId> {
     numbers.iter().map(|number| broker_of(*number).unwrap_or(BrokerId(0))).collect()
 }
 
 pub(super) fn delete_topics(request: DeleteTopicsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // Since version 6 a topic is named by its name or its id.
+    // Since version 6, a topic can be identified by name or by ID.
     let by_name = request.topic_names.into_iter().map(|name| (Some(name), Uuid::default()));
     let by_either = request.topics.into_iter().map(|topic| {
         let name = topic.name.filter(|name| topic.topic_id == Uuid::default() || !name.is_empty());
@@ -161,7 +163,7 @@ pub(super) fn delete_topics(request: DeleteTopicsRequest, call: &ClientCall<'_>)
                 Some(_) => reply.0.error.or_else(|| items.next().and_then(|(_, error)| error)),
                 None => Some(ErrorCode::UnknownTopicId),
             };
-            // Who has asked by an id does not learn the name without the right.
+            // A client that deletes by ID must not learn the topic's name unless it has Describe permission.
             let is_hidden = |name: &String| {
                 error == Some(ErrorCode::TopicAuthorizationFailed)
                     && cluster.need(Operation::Describe, ResourceKind::Topic, name).is_err()
@@ -212,9 +214,9 @@ pub(super) fn delete_records(request: DeleteRecordsRequest, call: &ClientCall<'_
         topic.partitions.iter().map(|item| {
             let partition = PartitionIndex(u32::try_from(item.partition_index).unwrap_or(u32::MAX));
             let first_kept = match item.offset {
-                // The high watermark.
+                // An offset of -1 means the high watermark.
                 -1 => None,
-                // Other negative offsets are out of range, as is the end of all numbers.
+                // Any other negative offset maps to `u64::MAX`, which is always out of range.
                 offset => Some(offset_of(offset).unwrap_or(Offset(u64::MAX))),
             };
             (NamedPartition { topic: topic.name.clone(), partition }, first_kept)

@@ -1,5 +1,5 @@
-//! What operators ask about transactions: ListTransactions, DescribeTransactions, DescribeProducers, and WriteTxnMarkers to end one that
-//! hangs.
+//! The admin APIs for transactions: ListTransactions, DescribeTransactions, DescribeProducers, and WriteTxnMarkers, which operators
+//! use to end a hanging transaction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,10 +35,10 @@ use super::producers::{identity_of, numbers_of};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, number_of};
 
-/// The states that a filter may name (`TransactionState`).
+/// The state names that are valid in a filter (Kafka's `TransactionState`).
 const STATES: [&str; 8] =
     ["Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort", "Dead", "PrepareEpochFence"];
-/// The version of transactions whose markers have a newer epoch than the records.
+/// The first transaction version in which a marker has a higher producer epoch than the transaction's records.
 const WITH_NEW_EPOCHS: i8 = 2;
 
 pub(super) fn list(request: ListTransactionsRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -69,12 +69,12 @@ pub(super) fn list(request: ListTransactionsRequest, call: &ClientCall<'_>) -> C
         if request.duration_filter < 0 || body.transaction_states.is_empty() {
             return CallPlan::answer(&body, at);
         }
-        // Only the description of a transaction tells when it began.
+        // Only DescribeTransactions reports a transaction's start time.
         let ids = body.transaction_states.iter().map(|item| Arc::new(item.transactional_id.clone())).collect();
         CallPlan::ask(DescribeQuery { ids }, move |described: DescribeReply, _| {
             let now = crate::now().0;
             let is_long = |result: &Result<TransactionFacts, ErrorCode>| {
-                // One that has not begun is as old as the epoch, as in Kafka.
+                // As in Kafka, a transaction that has not started is treated as if it started at the Unix epoch.
                 result.as_ref().is_ok_and(|facts| now - facts.started.map_or(-1, |started| started.0) > request.duration_filter)
             };
             let long: Vec<String> =
@@ -192,12 +192,13 @@ pub(super) fn write_markers(request: WriteTxnMarkersRequest, call: &ClientCall<'
         is_commit: marker.transaction_result,
         coordinator_epoch: marker.coordinator_epoch,
         is_epoch_newer: marker.transaction_version >= WITH_NEW_EPOCHS,
-        // One without a known partition is asked for, too: whether the broker answers depends on it.
+        // Send the marker even if none of its partitions exist, so that the client only gets a response if the broker is
+        // responsive.
         partitions: named.iter().filter_map(|(_, _, partition)| *partition).collect(),
     });
     let queries: Vec<MarkerQuery> = queries.collect();
     CallPlan::ask(MarkersQuery { markers: queries.clone() }, move |reply: MarkersReply, cluster| {
-        // Without the right all partitions have the same error, whether they exist or not.
+        // An unauthorized client gets the same error for every partition, whether or not the partition exists.
         let refusal =
             cluster.need_on_cluster(Operation::Alter).or_else(|_| cluster.need_on_cluster(Operation::ClusterAction)).err();
         let markers = request.markers.iter().zip(named).zip(reply.by_marker(&queries)).map(|((marker, named), reply)| {

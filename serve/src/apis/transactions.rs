@@ -1,5 +1,4 @@
-//! Transactions: AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit and EndTxn of producers; DescribeProducers, DescribeTransactions,
-//! ListTransactions and WriteTxnMarkers of operators.
+//! The APIs that transactional producers use: AddPartitionsToTxn, AddOffsetsToTxn, TxnOffsetCommit and EndTxn.
 
 use std::sync::Arc;
 
@@ -28,12 +27,12 @@ use super::producers::{identity_of, numbers_of};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, number_of};
 
-/// From this version on AddPartitionsToTxn has several transactions.
+/// The first version of AddPartitionsToTxn that can batch several transactions.
 const SEVERAL_TRANSACTIONS: i16 = 4;
-/// From this version on a producer takes the epoch for its next transaction from the answer to EndTxn (KIP-890).
+/// The first version in which the EndTxn response carries the producer epoch for the next transaction (KIP-890).
 const NEW_EPOCHS: i16 = 5;
 
-/// From this version of TxnOffsetCommit on the coordinator adds the group to the transaction (KIP-890).
+/// The first version of TxnOffsetCommit in which the coordinator adds the group to the transaction (KIP-890).
 const ADDED_BY_COORDINATOR: i16 = 5;
 
 fn producer(id: &str, producer_id: i64, epoch: i16) -> TransactionalProducer {
@@ -53,7 +52,7 @@ pub(super) fn add_partitions(request: AddPartitionsToTxnRequest, call: &ClientCa
             ..Default::default()
         }]
     };
-    // With an unknown partition none is added: half a transaction would be worse than none.
+    // If any partition is unknown, no partition is added, because a partial transaction is worse than a failed one.
     let is_whole = |transaction: &AddPartitionsToTxnTransaction, cluster: &BrokerCluster<'_>| {
         partitions(&transaction.topics, cluster).all(|(_, _, partition)| partition.is_ok())
     };
@@ -90,7 +89,7 @@ fn answer_partitions(mut results: Vec<AddPartitionsToTxnResult>, at: Version) ->
     CallPlan::answer(&AddPartitionsToTxnResponse { results_by_topic_v3_and_below, ..Default::default() }, at)
 }
 
-/// The partitions of a request, each with the name of its topic and its number.
+/// Returns the partitions in a request, each with its topic name and partition index.
 fn partitions<'r>(
     topics: &'r [AddPartitionsToTxnTopic],
     cluster: &'r BrokerCluster<'_>,
@@ -99,7 +98,7 @@ fn partitions<'r>(
     all.map(|(topic, index)| (topic, index, cluster.partition_to(Operation::Write, topic, Uuid::default(), index)))
 }
 
-/// Without a reply nothing was added.
+/// Builds the per-partition results. If `reply` is `None`, no partition was added.
 fn partition_results(
     topics: &[AddPartitionsToTxnTopic],
     reply: Option<&PartitionsReply>,

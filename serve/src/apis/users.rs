@@ -1,6 +1,7 @@
-//! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554); the requests of SASL outside of a login.
+//! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554), and SASL requests that arrive outside an authentication
+//! exchange.
 //!
-//! What a client has made of a password stays in the vault, and the controller gets its number.
+//! The keys derived from a client's salted password stay in the vault. The controller only receives a number that identifies them.
 //!
 //! Source: Kafka's `ScramControlManager`, `ScramImage`.
 
@@ -29,7 +30,7 @@ const MECHANISMS: [(i8, ScramMechanism); 2] = [(1, ScramMechanism::Sha256), (2, 
 const ITERATIONS_MIN: u32 = 4_096;
 const ITERATIONS_MAX: u32 = 16_384;
 
-/// Kafka's number, and its text.
+/// A Kafka error code and its message.
 type Refusal = (i16, &'static str);
 
 pub(super) fn handshake(_: SaslHandshakeRequest, call: &ClientCall<'_>) -> CallPlan {
@@ -61,7 +62,7 @@ pub(super) fn describe(request: DescribeUserScramCredentialsRequest, call: &Clie
         let iterations = i32::try_from(credential.iterations).unwrap_or(i32::MAX);
         known.entry(user).or_default().push(CredentialInfo { mechanism, iterations, ..Default::default() });
     }
-    // How often each is asked for.
+    // Count how many times the request names each user.
     let mut wanted: BTreeMap<&str, usize> = known.keys().filter(|_| named.is_empty()).map(|user| (*user, 1)).collect();
     named.iter().for_each(|user| *wanted.entry(user).or_default() += 1);
     let results = wanted.into_iter().map(|(user, times)| {
@@ -118,7 +119,7 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
         let twice = (code::DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
         users.entry(user).and_modify(|known| *known = Err(twice)).or_insert(change);
     }
-    // The controller will refuse it, so a client without the right cannot fill the vault.
+    // The controller will reject an unauthorized request, so do not let such a client fill up the vault.
     let is_allowed = call.cluster.need_on_cluster(Operation::Alter).is_ok();
     let changes = users.iter().filter_map(|(user, change)| {
         let (mechanism, keys) = change.clone().ok()?;
@@ -141,7 +142,7 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
     })
 }
 
-/// There are none. `kafka-configs.sh --describe --entity-type users` asks for them before it asks for passwords.
+/// Reports that no quotas exist. `kafka-configs.sh --describe --entity-type users` requests quotas before it requests credentials.
 pub(super) fn describe_quotas(_: DescribeClientQuotasRequest, call: &ClientCall<'_>) -> CallPlan {
     let refusal = call.cluster.need_on_cluster(Operation::DescribeConfigs).err();
     let error_code = refusal.map_or(code::NONE, ErrorCode::number);

@@ -1,4 +1,4 @@
-//! ApiVersions: what is served, in which versions, and the finalized features.
+//! ApiVersions, which reports the supported APIs, their version ranges, and the finalized features.
 
 use tribunal::config::TransactionRules;
 use tribunal::error::ErrorCode;
@@ -14,11 +14,11 @@ use crate::cluster::{BrokerCluster, OnWire as _};
 
 pub(crate) const KEY: i16 = 18;
 const PRODUCE: i16 = 0;
-/// The first version in which a client names its library.
+/// The first version in which a client reports its software name and version.
 const SOFTWARE: i16 = 3;
-/// `metadata.version` of Kafka 4.3.
+/// The `metadata.version` level of Kafka 4.3.
 const METADATA_VERSION: i16 = 30;
-/// The features with the least and the greatest level that is supported.
+/// Each feature with its minimum and maximum supported level.
 const FEATURES: [(&str, i16, i16); 5] = [
     ("group.version", 0, 1),
     ("metadata.version", 7, METADATA_VERSION),
@@ -27,12 +27,12 @@ const FEATURES: [(&str, i16, i16); 5] = [
     ("eligible.leader.replicas.version", 0, 1),
 ];
 
-/// The levels of a feature that a controller supports.
+/// Returns the range of levels that a controller supports for a feature.
 pub(super) fn levels(feature: &str) -> Option<(i16, i16)> {
     FEATURES.iter().find(|(name, ..)| *name == feature).map(|(_, least, most)| (*least, *most))
 }
 
-/// Whether this can be the name or the version of a client's library (KIP-511).
+/// Returns whether `name` is a valid client software name or version (KIP-511).
 fn is_software(name: &str) -> bool {
     let is_end = |sign: Option<char>| sign.is_some_and(|sign| sign.is_ascii_alphanumeric());
     let is_inside = |sign: char| sign.is_ascii_alphanumeric() || sign == '-' || sign == '.';
@@ -45,7 +45,8 @@ pub(super) fn api_versions(request: ApiVersionsRequest, call: &ClientCall<'_>) -
         let error_code = ErrorCode::InvalidRequest.number();
         return CallPlan::answer(&ApiVersionsResponse { error_code, ..Default::default() }, at);
     }
-    // The model has no such request. Another one goes its way, so that a broker that is cut off or paused does not answer.
+    // The model has no ApiVersions request. Send an empty Metadata request instead, so that a partitioned or paused broker does not
+    // respond.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| answer(cluster, at))
 }
@@ -65,9 +66,9 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
         max_version: *max,
         ..Default::default()
     });
-    // Clients before version 4 refuse a lowest version of 0, so they are not told of such features (KAFKA-17011).
+    // Clients older than version 4 reject a feature whose minimum version is 0, so omit such features (KAFKA-17011).
     let supported = supported.filter(|feature| at.number >= 4 || feature.min_version > 0);
-    // A feature at level 0 counts as switched off, and is not listed.
+    // A feature at level 0 is disabled and is not listed.
     let finalized = FEATURES.iter().map(|(name, ..)| (*name, level(name))).filter(|(_, level)| *level > 0);
     let finalized = finalized.map(|(name, level)| FinalizedFeatureKey {
         name: name.to_owned(),
@@ -85,7 +86,8 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
     CallPlan::answer(&body, at)
 }
 
-/// The answer to a version that is not served: in version 0, which any client reads, with the versions that are (KIP-511).
+/// Returns the response to an unsupported ApiVersions version. The response uses version 0, which every client can parse, and lists
+/// the supported versions (KIP-511).
 pub(crate) fn unsupported() -> CallPlan {
     let api_keys = APIS.iter().filter(|api| api.key == KEY).map(version_of).collect();
     let body = ApiVersionsResponse { error_code: ErrorCode::UnsupportedVersion.number(), api_keys, ..Default::default() };
@@ -93,7 +95,8 @@ pub(crate) fn unsupported() -> CallPlan {
 }
 
 fn version_of(api: &Api) -> ApiVersion {
-    // Versions 0 to 2 of Produce are refused, but older versions of librdkafka stop to compress when they are not listed (KAFKA-18659).
+    // Produce versions 0 to 2 are rejected, but older librdkafka releases disable compression unless those versions are advertised
+    // (KAFKA-18659).
     let min_version = if api.key == PRODUCE { 0 } else { api.first };
     ApiVersion { api_key: api.key, min_version, max_version: api.last, ..Default::default() }
 }

@@ -1,4 +1,4 @@
-//! AddRaftVoter and RemoveRaftVoter: the voters of the metadata quorum (KIP-853).
+//! AddRaftVoter and RemoveRaftVoter, which change the voters of the metadata quorum (KIP-853).
 
 use tribunal::error::ErrorCode;
 use tribunal::ids::{BrokerId, VoterKey};
@@ -12,13 +12,14 @@ use tribunal_wire::messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveR
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{broker_of, code, number_of};
 
-/// The voter with this node id. Its directory is not asked for: DescribeQuorum tells none that could be named.
+/// Returns the voter with this node ID. The directory ID is ignored, because DescribeQuorum does not report one that a client could
+/// send back.
 fn voter_of(id: i32) -> Option<VoterKey> {
     let id = broker_of(id).filter(|id| *id != BrokerId(0))?;
     Some(VoterKey { voter: id.process(), directory: None })
 }
 
-/// A request may say which cluster it is for.
+/// Returns whether the request's optional cluster ID names a different cluster.
 fn is_for_another(cluster_id: Option<&str>, call: &ClientCall<'_>) -> bool {
     cluster_id.is_some_and(|id| id != call.cluster.host.cluster_id)
 }

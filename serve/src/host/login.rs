@@ -1,4 +1,4 @@
-//! The part of the host that tells the world who the client of a connection is, and users who was refused.
+//! Passes each client's identity to the simulator, and reports rejected clients to the user.
 
 use std::sync::Arc;
 
@@ -13,11 +13,12 @@ use crate::connection::{Address, ClientConnection, End};
 use crate::security::sasl::SaslStep;
 use crate::security::{PortSecurity, refusals};
 
-/// The most characters of a name that a client has chosen.
+/// The maximum length of a client-supplied username, in characters.
 const NAME_MAX: usize = 200;
 
 impl ClientConnection {
-    /// The connection has just been opened in the world. TLS is over by now, and SASL still to come.
+    /// Sets the identity of a newly opened simulated connection. At this point the TLS handshake is complete, but SASL has not
+    /// started.
     pub(super) fn introduce(&mut self, security: &PortSecurity, world: &mut World) {
         let user = self.tls.as_ref().zip(security.authority.as_ref()).and_then(|(tls, authority)| authority.user_of(tls));
         let login = if user.is_some() { Login::Certificate } else { Login::Anonymous };
@@ -34,14 +35,15 @@ impl ClientConnection {
 }
 
 impl Host {
-    /// Carries out a step of a login. Its answers wait for one of the broker, so that one that is paused or cut off lets nobody in.
+    /// Performs one authentication step. Each response waits for a round trip to the broker, so a paused or partitioned broker
+    /// authenticates no clients.
     pub(super) fn follow_login(&mut self, token: usize, step: SaslStep, address: Address, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let plan = match step {
-            SaslStep::Serve => unreachable!("such a request is no part of a login"),
+            SaslStep::Serve => unreachable!("a regular request is not an authentication step"),
             SaslStep::Answer(body) => CallPlan::Answer(body),
             SaslStep::Judged { user, login, success, failure } => {
-                // Nobody has so long a name, and it would stand in the trace.
+                // No real username is this long, and the name would be stored in the trace.
                 let user = if success.is_some() { user } else { user.chars().take(NAME_MAX).collect() };
                 connection.log_in(&user, Some(login), world);
                 connection.login_failure = failure;
@@ -55,22 +57,22 @@ impl Host {
         self.follow(token, CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| plan), address, world)
     }
 
-    /// The broker has refused a connection, and its delay is over. A client that is told so gives up; one that only loses its
-    /// connection tries again (KIP-152).
+    /// Sends the authentication error once the broker has rejected the connection and the failure delay has elapsed. A client that
+    /// receives the error stops, whereas a client that only loses its connection retries (KIP-152).
     pub(super) fn tell_failed_login(&mut self, token: usize) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
         if let Some((address, body)) =
             connection.pending.as_ref().map(|pending| pending.address).zip(connection.login_failure.take())
         {
-            // It is closed either way.
+            // Ignore write errors, because the connection is about to be closed.
             let _ = connection.answer(address, body);
         }
     }
 
-    /// Says once who was refused, and why: clients are told less.
+    /// Reports each rejection to the user once, with more detail than the client receives.
     pub(super) fn report_denial(&mut self, event: &Event) {
         if let Some(text) = refusals::text_of(event) {
-            self.report(format!("refused: {text}"));
+            self.report(format!("rejected: {text}"));
         }
     }
 

@@ -1,13 +1,15 @@
-//! The host of a served cluster: sockets, the clock of the wall, and the way of requests into the world and back.
+//! The host of a served cluster. The host owns the sockets and the wall clock, and passes requests and responses between external
+//! clients and the simulator.
 //!
-//! One thread does everything. While the world has something to do, the sockets are looked after between its turns; else the thread waits
-//! for whichever comes first, a socket or the next entry of the world.
+//! A single thread does all the work. While the simulator is busy, the host polls the sockets between simulation steps. Otherwise,
+//! the thread sleeps until a socket is ready or the next simulated event is due.
 //!
-//! A broker's port follows its process: a crash closes it and resets its connections, and without power nothing answers any more.
+//! A broker's port mirrors the state of its process. A crash closes the port and resets its connections, and after a power failure
+//! the port stops responding.
 //!
-//! Invariant: whatever a client sends takes part in the run only as a request of the model, on a link of the world.
+//! Invariant: client input affects the run only as a model request that travels over a simulated network link.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the host is the only place that knows the time")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the host is the only component that reads the real clock")]
 
 mod login;
 
@@ -42,64 +44,66 @@ use crate::recording::SessionRecording;
 use crate::security::PortSecurity;
 use crate::security::sasl::{Sasl, SaslStep};
 
-/// How far the world may run ahead of the clock. Its messages take microseconds, and the system can wait for milliseconds only.
+/// The maximum time that the simulation may run ahead of the wall clock. Simulated messages take microseconds, but the operating
+/// system can only sleep for whole milliseconds.
 const AHEAD: Duration = Duration::from_millis(1);
-/// The longest wait, after which an interrupted command ends.
+/// The maximum time to wait for sockets, which bounds how long an interrupted command takes to exit.
 const WAIT_MAX: Duration = Duration::from_millis(100);
-/// The most applications with a process of their own. A client whose every connection has another id must not fill the world.
+/// The maximum number of applications that get their own simulated process. The limit stops a client that uses a new ID for every
+/// connection from flooding the simulator.
 const APPLICATIONS_MAX: usize = 5_000;
-/// The process of all others.
+/// The name of the process that all applications beyond the limit share.
 const OTHERS: &str = "others";
-/// The bytes of incomplete requests that all connections may have together.
+/// The maximum total size of incomplete requests across all connections, in bytes.
 const BUFFERED_MAX: usize = 200 << 20;
-/// From this size on an incomplete request is counted.
+/// An incomplete request larger than this many bytes triggers a check of the total buffer size.
 const LARGE: usize = 1 << 20;
-/// The bytes of answers that their clients have not taken, from which on each further answer to Fetch has one batch. To read slowly is no
-/// mistake, and such a client gets its records in more steps.
+/// When unsent responses exceed this many bytes in total, each further Fetch response is limited to one batch. Reading slowly is
+/// not an error, so a slow client simply needs more fetches to get its records.
 const UNSENT_MAX: usize = 200 << 20;
-/// How often idle connections are looked for.
+/// The interval between checks for idle connections.
 const IDLE_CHECK: Duration = Duration::from_millis(500);
-/// The most lines about refused requests.
+/// The maximum number of distinct messages about rejected requests.
 const REFUSALS_MAX: usize = 1_000;
 
 const WAKER: Token = Token(0);
-/// Listeners have the next tokens, by broker id.
+/// The first token for connections. Listeners use their broker IDs as tokens.
 const CONNECTIONS: usize = 1_000;
 
-/// The host of a served cluster.
+/// Connects external clients to a simulated cluster over real sockets.
 pub struct Host {
     poll: Poll,
     events: Events,
     caller: Caller,
-    /// The clock of the wall, and the time of the world at its beginning.
+    /// A wall-clock instant and the simulated time that corresponds to it.
     began: (std::time::Instant, Instant),
-    /// How far the world may get during this exchange.
+    /// The latest simulated time that the current exchange may reach.
     limit: Instant,
     endpoints: Endpoints,
     ports: Vec<Port>,
     connections: BTreeMap<usize, ClientConnection>,
     next_connection: usize,
-    /// The connections by their numbers in the world.
+    /// Maps simulated connection numbers to socket tokens.
     numbers: BTreeMap<ConnectionNumber, usize>,
-    /// The processes of applications by `client.id`; `None` until they have one.
+    /// The simulated process for each `client.id`, or `None` if the process has not been created yet.
     applications: BTreeMap<String, Option<ProcessId>>,
-    /// Connections with a request whose application had no process.
+    /// The connections whose request is waiting for its application's process to be created.
     parked: Vec<usize>,
     recording: SessionRecording,
     scratch: Vec<u8>,
     noted: Vec<&'static str>,
     settings: HostSettings,
     security: PortSecurity,
-    /// What was said about refused requests.
+    /// The rejection messages that have already been reported.
     refusals: BTreeSet<String>,
     next_idle_check: Instant,
     other: Option<OtherCluster>,
 }
 
 impl Host {
-    /// Opens the ports of these brokers. `now` is the time of the world.
+    /// Opens the ports of the given brokers. `now` is the current simulated time.
     ///
-    /// Errors: a port is taken, or the system has no sockets.
+    /// Returns an error if a port is in use or the system cannot create sockets.
     pub fn open(mut endpoints: Endpoints, brokers: impl Iterator<Item = BrokerId>, now: Instant) -> Result<Self, AddressError> {
         let failed = |address, why: std::io::Error| AddressError::Taken { address, why: why.to_string() };
         let first = endpoints.listener(BrokerId(1));
@@ -138,48 +142,48 @@ impl Host {
         })
     }
 
-    /// What the scenario says about sockets.
+    /// Applies the scenario's socket settings.
     pub(crate) fn set_up(&mut self, settings: HostSettings) {
         self.settings = settings;
     }
 
-    /// Lets the ports have TLS, SASL or both.
+    /// Enables TLS, SASL or both on the ports.
     pub(crate) fn protect(&mut self, security: PortSecurity) {
         self.security = security;
     }
 
-    /// Makes this the cluster `name` of two. Both worlds have one time if they are given the same `clock`: a moment on the clock of the
-    /// wall, and their time at it, which neither has passed.
+    /// Makes this host serve the cluster `name` in a pair of clusters. Both simulations stay in sync if they get the same `clock`,
+    /// which pairs a wall-clock instant with a simulated time that neither has passed yet.
     pub fn join(&mut self, name: &str, other: OtherCluster, clock: (std::time::Instant, Instant)) {
         self.settings.cluster_id = cluster_id(name);
         (self.other, self.began) = (Some(other), clock);
     }
 
-    /// The addresses of the brokers.
+    /// Returns the brokers' addresses.
     #[must_use]
     pub fn endpoints(&self) -> &Endpoints {
         &self.endpoints
     }
 
-    /// Wakes this host from another thread.
+    /// Returns a handle that other threads can use to wake this host.
     #[must_use]
     pub fn caller(&self) -> Caller {
         self.caller.clone()
     }
 
-    /// Whether the trace of the session has had room for everything until now.
+    /// Returns whether the session's trace is still within its size limit.
     #[must_use]
     pub fn is_recording(&self) -> bool {
         self.recording.is_open()
     }
 
-    /// The `client.id`s of the programs with an open connection.
+    /// Returns the `client.id` of every application with an open connection.
     pub(crate) fn connected(&self) -> BTreeSet<String> {
         let is_connected = |client: &Option<ProcessId>| self.connections.values().any(|one| Some(one.client) == *client);
         self.applications.iter().filter(|(_, client)| is_connected(client)).map(|(name, _)| name.clone()).collect()
     }
 
-    /// The connection of the record that an event has told of last.
+    /// Returns the connection that sent the most recently observed record.
     pub(crate) fn last_sender(&self) -> ConnectionNumber {
         self.recording.last_sender()
     }
@@ -189,21 +193,21 @@ impl Host {
         self.began.1.plus(Duration(passed))
     }
 
-    /// Lets the world's time pass until now, if nothing is left to do before.
+    /// Advances simulated time to the present, unless an earlier event is still pending.
     fn pass_time(&self, world: &mut World) {
         let now = self.now().min(self.limit);
         if world.next_time().is_none_or(|next| next > now) {
             let turn = world.begin_by(now);
-            assert!(turn.is_none(), "nothing is due by now");
+            assert!(turn.is_none(), "no event should be due yet");
         }
     }
 
-    /// Opens and closes ports as their brokers start and end.
+    /// Opens and closes ports as their brokers start and stop.
     fn follow_brokers(&mut self, world: &World) {
         let now = self.now();
         for port in &mut self.ports {
             if port.follow(world.reach(ProcessId::Broker(port.broker)), now, &self.poll, &self.endpoints) {
-                // The others learn of it through the world.
+                // The simulator closes the connections that it knows about, so only the remaining connections are dropped here.
                 let broker = port.broker;
                 self.connections.retain(|_, connection| connection.broker != broker || connection.number.is_some());
             }
@@ -213,7 +217,7 @@ impl Host {
     fn accept(&mut self, broker: usize, world: &World) {
         let Some(port) = self.ports.iter().find(|port| usize::from(port.broker.0) == broker) else { return };
         let Some(listener) = &port.listener else { return };
-        // A machine without power accepts nothing: its clients wait until they give up.
+        // A machine without power accepts no connections, so its clients wait until they time out.
         if world.reach(ProcessId::Broker(port.broker)) != Reachable::Yes {
             return;
         }
@@ -221,14 +225,14 @@ impl Host {
         while let Ok((mut socket, peer)) = listener.accept() {
             let peer = peer.ip();
             let is_of_client = |one: &&ClientConnection| one.broker == port.broker && is_same(one.peer, peer);
-            // As Kafka, which closes it without a word.
+            // Like Kafka, silently close connections that exceed the per-IP limit.
             if self.connections.values().filter(is_of_client).count() >= limits.per_ip {
                 continue;
             }
             let token = self.next_connection;
             let interest = Interest::READABLE | Interest::WRITABLE;
             let is_registered = self.poll.registry().register(&mut socket, Token(token), interest).is_ok();
-            // An answer should not wait for the next one.
+            // Disable Nagle's algorithm so that responses are sent immediately.
             let _ = socket.set_nodelay(true);
             if let (true, Ok(local)) = (is_registered, socket.local_addr()) {
                 self.next_connection += 1;
@@ -245,7 +249,7 @@ impl Host {
         }
     }
 
-    /// Hands the answers of brokers to the requests that wait for them.
+    /// Delivers broker responses to the client requests that are waiting for them.
     fn deliver(&mut self, world: &mut World) {
         for (number, message) in world.take_arrivals() {
             let Some(token) = self.numbers.get(&number).copied() else { continue };
@@ -278,7 +282,7 @@ impl Host {
         }
     }
 
-    /// The broker has answered everything that a request needs.
+    /// Continues a client request after all of its broker responses have arrived.
     fn finish(&mut self, token: usize, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let Some(Pending { address, responses, finish, .. }) = connection.pending.take() else { return Ok(()) };
@@ -295,7 +299,7 @@ impl Host {
         self.follow(token, plan, address, world)
     }
 
-    /// Serves the requests of a connection, as far as they have arrived.
+    /// Processes the requests that have arrived on a connection.
     fn proceed(&mut self, token: usize, world: &mut World) -> Result<(), End> {
         let now = self.now();
         while let Some(connection) = self.connections.get_mut(&token) {
@@ -311,7 +315,7 @@ impl Host {
         Ok(())
     }
 
-    /// Begins to serve a request.
+    /// Starts handling a request.
     fn serve(&mut self, token: usize, frame: Bytes, fetch_max: u32, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let told = (&self.endpoints, &self.settings);
@@ -351,10 +355,11 @@ impl Host {
             connection.introduce(&self.security, world);
         }
         let port = self.ports.iter().find(|port| port.broker == connection.broker).ok_or(End::Gone)?;
-        // A broker that is down says nothing, and its client waits.
+        // A broker that is down sends no response, so the client waits.
         let cluster = BrokerCluster::seen_by(connection.broker, world, told, (connection.local, connection.identity.as_deref()))
             .ok_or(End::Gone)?;
-        // The header of this one answer never has tagged fields, since its client may not know whether the broker understands its version.
+        // The ApiVersions response header never has tagged fields, because the client may not know yet whether the broker supports
+        // its version.
         let address =
             Address { correlation_id: header.correlation_id, is_flexible: at.is_flexible && key != versions::KEY, is_bare: false };
         match connection.sasl.as_mut().map(|sasl| sasl.step((key, at), &mut input, &self.security, &cluster, connection.last_used))
@@ -373,7 +378,8 @@ impl Host {
             world.begin_call(number, u8::try_from(key).unwrap_or(u8::MAX));
         }
         let plan = match plan {
-            // What the host can answer by itself has to cross the line as well, or it would pass a cut.
+            // Responses that the host could send directly must also cross the inter-cluster link, or they would bypass a network
+            // partition.
             CallPlan::Answer(body) if is_far && key != versions::KEY => {
                 CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| CallPlan::Answer(body))
             }
@@ -389,7 +395,7 @@ impl Host {
             CallPlan::Answer(body) => {
                 let is_in_parts = std::mem::take(&mut connection.is_in_parts);
                 if is_in_parts && connection.number.is_some_and(|number| world.end_call(number)) {
-                    // A fault of the world may harm the answer, so the last word is the broker's.
+                    // A response fault may apply, so the final response must pass through the simulated broker.
                     let last = CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| CallPlan::Answer(body));
                     return self.follow(token, last, address, world);
                 }
@@ -432,28 +438,28 @@ impl Host {
             End::NotKafka(protocol) if !self.noted.contains(&protocol) => {
                 self.noted.push(protocol);
                 self.caller.note(format!(
-                    "a client speaks {protocol} to the brokers' ports, which have Kafka's protocol without encryption{}",
-                    if protocol == "TLS" { "; --tls gives them TLS" } else { "" }
+                    "a client sent {protocol} to a broker port, which expects the unencrypted Kafka protocol{}",
+                    if protocol == "TLS" { "; use --tls to enable TLS" } else { "" }
                 ));
             }
             End::NotServed { key, version, client } => self.report_refusal(key, version, &client),
-            End::Insecure(what) => self.report(format!("refused: a client {what}")),
+            End::Insecure(what) => self.report(format!("rejected: a client {what}")),
             End::NotKafka(_) | End::Gone | End::Refused => {}
         }
         self.end(token, world);
     }
 
-    /// Says once for each client which requests it does without.
+    /// Reports an unsupported request, once per client and request type.
     fn report_refusal(&mut self, key: i16, version: i16, client: &str) {
-        // Random bytes are no request.
+        // An unknown API key is probably garbage rather than a real request.
         let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == key) else { return };
         let client = if client.is_empty() { "a client" } else { client };
         let is_known = apis::SERVED.contains(&key);
-        let what = if is_known { format!("{name} in version {version}") } else { (*name).to_owned() };
-        self.report(format!("{client} asks for {what}, which is not served"));
+        let what = if is_known { format!("{name} version {version}") } else { (*name).to_owned() };
+        self.report(format!("{client} requested {what}, which is not supported"));
     }
 
-    /// Closes the connections that were idle for `connections.max.idle.ms`.
+    /// Closes connections that have been idle for `connections.max.idle.ms`.
     fn close_idle(&mut self, world: &mut World) {
         let now = self.now();
         if now < self.next_idle_check {
@@ -463,7 +469,7 @@ impl Host {
         let brokers = self.ports.iter().filter_map(|port| Some((port.broker, self.settings.limits(port.broker, world)?.idle)));
         let limits: BTreeMap<BrokerId, Duration> = brokers.collect();
         let is_idle = |one: &ClientConnection| {
-            // One that waits for its answer is not.
+            // A connection that is waiting for a response is not idle.
             let limit = limits.get(&one.broker).filter(|_| one.pending.is_none() && one.parked.is_none());
             limit.is_some_and(|limit| now.since(one.last_used) >= *limit)
         };
@@ -485,9 +491,9 @@ impl Host {
         }
     }
 
-    /// Looks after the sockets that have something to say.
+    /// Waits for socket events and handles the sockets that are ready.
     fn look_after_sockets(&mut self, wait: Wait, world: &mut World) {
-        // An interrupted wait is a short one.
+        // An interrupted poll simply returns early, so the error can be ignored.
         let _ = self.poll.poll(&mut self.events, Some(wait));
         let events = std::mem::replace(&mut self.events, Events::with_capacity(0));
         for event in &events {
@@ -495,7 +501,7 @@ impl Host {
             if token >= CONNECTIONS {
                 let Some(connection) = self.connections.get_mut(&token) else { continue };
                 connection.is_readable |= event.is_readable() || event.is_read_closed();
-                // A client that closes its connection does not wait for its answer any more.
+                // A client that has closed its connection is no longer waiting for a response.
                 let has_left = event.is_read_closed() && connection.pending.is_some() && connection.has_ended();
                 let done = if has_left { Err(End::Gone) } else { self.proceed(token, world) };
                 self.end_if_failed(token, done, world);
@@ -509,7 +515,7 @@ impl Host {
         self.events = events;
     }
 
-    /// Closes the connection with the longest incomplete request, when all together take too much memory.
+    /// Closes the connections with the largest incomplete requests until the total buffer size is within the limit.
     fn limit_buffers(&mut self, world: &mut World) {
         while self.connections.values().map(ClientConnection::buffered).sum::<usize>() > BUFFERED_MAX {
             let largest = self.connections.iter().max_by_key(|(_, connection)| connection.buffered()).map(|(token, _)| *token);
@@ -518,7 +524,7 @@ impl Host {
         }
     }
 
-    /// Serves the requests whose applications have their processes now.
+    /// Resumes the parked requests whose applications now have a process.
     fn resume_parked(&mut self, world: &mut World) {
         for token in std::mem::take(&mut self.parked) {
             let Some(frame) = self.connections.get_mut(&token).and_then(|connection| connection.parked.take()) else { continue };
@@ -531,7 +537,8 @@ impl Host {
     }
 }
 
-/// Leaves out of an answer what its client will ask for again. Until it is written, it shares the memory of the log.
+/// Trims a Fetch response to one batch, leaving the client to fetch the rest later. The response shares memory with the log until
+/// it is serialized.
 fn keep_one_batch(fetched: &mut FetchResponse) {
     let with_records = fetched.partitions.iter_mut().filter(|partition| !partition.batches.is_empty());
     with_records.enumerate().for_each(|(index, partition)| partition.batches.truncate(usize::from(index == 0)));
@@ -551,7 +558,8 @@ impl Gate for Host {
         let is_busy = world.has_arrivals() || !self.parked.is_empty();
         let wait = if is_busy { Duration::ZERO } else { Duration(next.since(self.now()).0.saturating_sub(AHEAD.0)).min(WAIT_MAX) };
         self.look_after_sockets(Wait::from_micros(wait.0), world);
-        // A command takes effect at the time of the world, which stands still while nothing happens in it: all servers may be down.
+        // Commands take effect at the current simulated time, which does not advance while the simulation is idle (for example,
+        // when all servers are down).
         if self.caller.is_calling() {
             self.pass_time(world);
         }
@@ -559,7 +567,7 @@ impl Gate for Host {
         Pace {
             newcomers: waiting.map(|(name, _)| name.clone()).collect(),
             is_called: self.caller.is_calling(),
-            // An answer that a fault holds back must not come early, however short its delay is.
+            // A response that a fault has delayed must not arrive early, however short the delay is.
             until: self.now().plus(if world.has_late_answers() { Duration::ZERO } else { AHEAD }),
         }
     }

@@ -1,13 +1,14 @@
-//! The folder with what clients need. Everything is PEM, which Java's clients read as well (KIP-651).
+//! The directory of credential and configuration files for clients. All certificates and keys use PEM, which Java clients also
+//! support (KIP-651).
 //!
 //! | file | content |
 //! |---|---|
-//! | `ca.pem` | the certificate that has signed all others |
-//! | `USER.password` | the password, without a line end |
-//! | `USER.crt`, `USER.key`, `USER.keystore.pem` | the user's certificate, its key, and both together for Java |
-//! | `USER.properties`, `USER.conf` | all settings, for Java's clients and for librdkafka's; without users `client.properties`, `client.conf` |
+//! | `ca.pem` | the CA certificate that signed all other certificates |
+//! | `USER.password` | the password, without a trailing newline |
+//! | `USER.crt`, `USER.key`, `USER.keystore.pem` | the user's certificate, the private key, and both combined for Java |
+//! | `USER.properties`, `USER.conf` | the complete settings for Java clients and for librdkafka; named `client.properties` and `client.conf` if there are no users |
 //!
-//! Invariant: nothing is replaced in a folder that has other files than these, and a file is replaced in one step.
+//! Invariant: files are never overwritten in a directory that contains unrelated files, and each file is replaced atomically.
 
 use std::fs;
 use std::io::{self, Read as _, Write as _};
@@ -16,11 +17,11 @@ use std::path::{Path, PathBuf};
 use super::tls::UserCertificate;
 use super::{Protected, Protocol};
 
-/// Marks a folder whose files were written here.
+/// The marker file that identifies a directory managed by this module.
 const MARK: &str = ".tribunal";
 const PASSWORD_MAX: u64 = 1_024;
 
-/// The files of one user.
+/// The paths of one user's files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UserFiles {
     pub authority: PathBuf,
@@ -28,14 +29,14 @@ pub struct UserFiles {
     pub certificate: PathBuf,
     pub key: PathBuf,
     pub keystore: PathBuf,
-    /// All settings for a Java client.
+    /// The complete settings for a Java client.
     pub properties: PathBuf,
-    /// The same for librdkafka.
+    /// The complete settings for a librdkafka client.
     pub conf: PathBuf,
 }
 
 impl UserFiles {
-    /// Without a user: those of a client that has none.
+    /// Returns the paths of a user's files, or of the anonymous client's files if `user` is `None`.
     #[must_use]
     pub fn of(folder: &Path, user: Option<&str>) -> Self {
         let own = |ending: &str| folder.join(format!("{}.{ending}", user.unwrap_or("client")));
@@ -67,20 +68,20 @@ impl ClientFolder {
         #[cfg(unix)]
         std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
         builder.recursive(true).create(path).map_err(failed(path))?;
-        // Clients find the files from any directory.
+        // Use absolute paths so that clients can find the files from any working directory.
         let path = std::path::absolute(path).map_err(failed(path))?;
         if path.to_str().is_none_or(|text| text.contains(char::is_control)) {
-            return Err(format!("{path:?}: the settings of clients cannot have this name"));
+            return Err(format!("{path:?}: this path cannot be used in client configuration files"));
         }
         let mut files = fs::read_dir(&path).map_err(failed(&path))?.flatten().map(|entry| entry.path());
         if !path.join(MARK).exists() && files.any(|file| file.extension().is_none_or(|ending| ending != "password")) {
-            return Err(format!("{} has other files, which could be replaced: name a new or an empty folder", path.display()));
+            return Err(format!("{} contains other files that might be overwritten: specify a new or empty directory", path.display()));
         }
-        write(&path.join(MARK), "The files of this folder are replaced by `tribunal serve`.\n")?;
+        write(&path.join(MARK), "`tribunal serve` overwrites the files in this directory.\n")?;
         Ok(Self { path, protected, bootstrap: bootstrap.to_owned() })
     }
 
-    /// The password that a user was given before the start.
+    /// Returns the password from the user's existing password file, if there is one.
     pub fn password_of(&self, user: &str) -> Result<Option<String>, String> {
         let path = UserFiles::of(&self.path, Some(user)).password;
         let mut bytes = Vec::new();
@@ -89,11 +90,11 @@ impl ClientFolder {
             file => file.and_then(|file| file.take(PASSWORD_MAX + 3).read_to_end(&mut bytes)).map_err(failed(&path))?,
         };
         let password = bytes.trim_ascii_end();
-        // Each library has its own rules for the others, in its files and in SCRAM.
+        // Client libraries escape other characters in different ways, both in configuration files and in SCRAM.
         let is_plain = |byte: &u8| byte.is_ascii_graphic() && !b"\"\\".contains(byte);
         if password.is_empty() || password.len() as u64 > PASSWORD_MAX || !password.iter().all(is_plain) {
             return Err(format!(
-                "{}: a password has 1 to {PASSWORD_MAX} characters of ASCII, without spaces, \" and \\",
+                "{}: a password must have 1 to {PASSWORD_MAX} ASCII characters and must not contain spaces, \" or \\",
                 path.display()
             ));
         }
@@ -142,7 +143,7 @@ impl ClientFolder {
     }
 }
 
-/// Java reads such a file as ISO 8859-1, with escapes.
+/// Escapes a path for a Java properties file, which Java reads as ISO 8859-1.
 fn as_property(path: &Path) -> String {
     let unit = |unit: u16| match u8::try_from(unit) {
         Ok(byte) if byte.is_ascii() && byte != b'\\' => char::from(byte).to_string(),
@@ -151,10 +152,10 @@ fn as_property(path: &Path) -> String {
     path.to_string_lossy().encode_utf16().map(unit).collect()
 }
 
-/// A client that reads the file meanwhile finds the old content or the new one.
+/// Replaces a file atomically, so that a concurrent reader sees either the old or the new content.
 fn write(path: &Path, text: &str) -> Result<(), String> {
     let part = path.with_added_extension("part");
-    // What an earlier start has left may have other permissions.
+    // A temporary file left by an earlier run may have different permissions.
     let _ = fs::remove_file(&part);
     let mut options = fs::OpenOptions::new();
     #[cfg(unix)]

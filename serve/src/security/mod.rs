@@ -1,9 +1,11 @@
-//! Passwords and certificates for real clients. The simulated cluster decides who may do what; here is what it has no bytes for.
+//! Passwords and certificates for external clients. The simulated cluster makes the authorization decisions, and this module
+//! supplies the real cryptography that the model omits.
 //!
-//! * `sasl`: the login of a connection. `scram`: its arithmetic. `vault`: what the numbers of passwords stand for.
-//! * `tls`: certificates, and TLS on a socket. `files`: what clients need, in a folder. [`refusals`]: who was refused.
+//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `vault` maps the model's password IDs to
+//!   real passwords.
+//! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`refusals`] tracks rejected clients.
 //!
-//! Invariant: a password leaves this module only into its own files, which only their owner can read.
+//! Invariant: passwords leave this module only through the client files, which only their owner can read.
 
 mod files;
 pub mod refusals;
@@ -26,34 +28,35 @@ use sasl::Mechanism;
 use tls::Authority;
 use vault::Vault;
 
-/// The key of a broker that names the mechanisms of SASL.
+/// The broker configuration key that lists the enabled SASL mechanisms.
 pub const MECHANISMS_KEY: &str = "sasl.enabled.mechanisms";
 
-/// How the ports of a served cluster are protected.
+/// The security options for a served cluster's ports.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Protection {
-    /// Where the files for clients are written. A file `USER.password` that is there gives that user its password.
+    /// The directory for the client files. An existing `USER.password` file sets that user's password.
     pub folder: PathBuf,
     pub tls: bool,
-    /// With `tls`: clients show certificates instead of passwords. So they do if the scenario has a certificate of a user.
+    /// Whether clients authenticate with certificates instead of passwords. This option requires `tls`, and is implied if the
+    /// scenario defines a user certificate.
     pub client_certificates: bool,
 }
 
-/// Kafka's `security.protocol`, and how clients say who they are.
+/// Kafka's `security.protocol`, combined with the client authentication method.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
     #[default]
     Plaintext,
-    /// Clients are `ANONYMOUS`.
+    /// TLS without client authentication, so every client is `ANONYMOUS`.
     Ssl,
-    /// With `ssl.client.auth=required`.
+    /// TLS with `ssl.client.auth=required`.
     MutualSsl,
     SaslPlaintext,
     SaslSsl,
 }
 
 impl Protocol {
-    /// The value of `security.protocol`.
+    /// Returns the value for `security.protocol`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -74,23 +77,23 @@ impl Protocol {
         matches!(self, Self::SaslPlaintext | Self::SaslSsl)
     }
 
-    /// Whether clients need not say who they are.
+    /// Returns whether clients can connect without authenticating.
     #[must_use]
     pub fn is_open_to_all(self) -> bool {
         matches!(self, Self::Plaintext | Self::Ssl)
     }
 }
 
-/// What clients have to know about the ports.
+/// The security settings that clients need in order to connect.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Protected {
     pub protocol: Protocol,
-    /// The value of `sasl.mechanism` in the files for clients.
+    /// The value of `sasl.mechanism` in the client files.
     pub mechanism: &'static str,
     pub users: Vec<String>,
 }
 
-/// The security of all ports.
+/// The security state that all ports share.
 #[derive(Default)]
 pub(crate) struct PortSecurity {
     pub protocol: Protocol,
@@ -98,14 +101,15 @@ pub(crate) struct PortSecurity {
     pub vault: Vault,
     pub authority: Option<Authority>,
     folder: Option<ClientFolder>,
-    /// The password in the files of each user.
+    /// The password most recently written to each user's files.
     written: BTreeMap<String, Option<Secret>>,
 }
 
 impl PortSecurity {
-    /// Draws passwords, makes certificates for `names`, and writes the files for clients. `mechanisms`: [`MECHANISMS_KEY`].
+    /// Generates passwords, issues certificates for `names`, and writes the client files. `mechanisms` is the value of
+    /// [`MECHANISMS_KEY`].
     ///
-    /// Errors: the folder cannot be used, or the settings contradict each other.
+    /// Returns an error if the directory is unusable or the settings conflict.
     pub fn new(
         protection: &Protection,
         world: &World,
@@ -116,8 +120,8 @@ impl PortSecurity {
         let written: BTreeMap<String, Option<Secret>> = users.map(|user| (user.name.clone(), None)).collect();
         let has_certificate = written.keys().any(|user| world.validity_of(&Holder::User(user.clone())).is_some());
         let protocol = match (protection.tls, written.is_empty()) {
-            (true, true) if protection.client_certificates => return Err("certificates for clients need users".to_owned()),
-            (false, true) => return Err("passwords need users".to_owned()),
+            (true, true) if protection.client_certificates => return Err("client certificates require at least one user".to_owned()),
+            (false, true) => return Err("password authentication requires at least one user".to_owned()),
             (true, true) => Protocol::Ssl,
             (true, false) if protection.client_certificates || has_certificate => Protocol::MutualSsl,
             (true, false) => Protocol::SaslSsl,
@@ -147,7 +151,8 @@ impl PortSecurity {
         self.folder.as_ref().map(|folder| folder.protected.clone()).unwrap_or_default()
     }
 
-    /// Hands out the passwords and certificates that faults have changed, and sets the clocks by which brokers judge certificates.
+    /// Rewrites the password and certificate files that faults have changed, and updates the clocks that brokers use to validate
+    /// certificates.
     pub fn follow(&mut self, world: &World, brokers: &mut dyn Iterator<Item = BrokerId>) -> Result<(), String> {
         let Some(folder) = &self.folder else { return Ok(()) };
         if let Some(authority) = &mut self.authority {

@@ -1,4 +1,4 @@
-//! Who was refused in a served cluster, and whether a fault of rights or passwords has met a client at all.
+//! Tracks the clients that a served cluster rejected, and whether each ACL or password fault affected any client.
 
 use std::collections::BTreeMap;
 
@@ -8,16 +8,16 @@ use tribunal::ids::Step;
 use tribunal::scenario::{FaultAction, Scenario, SecurityFault};
 use tribunal::security::Acl;
 
-/// The most different refusals that are kept. Clients choose the names in them.
+/// The maximum number of distinct rejections to keep. A limit is needed because clients choose the names in these messages.
 const KEPT_MAX: usize = 1_000;
 
-/// A refusal in words, with more than its client is told; `None` for other events.
+/// Describes a rejection in more detail than the client receives. Returns `None` for other events.
 pub(crate) fn text_of(event: &Event) -> Option<String> {
     match &event.fact {
         Fact::Network(NetworkFact::AccessDenied { denial, .. }) => Some(denial.to_string()),
         Fact::Network(NetworkFact::LoginRefused { identity, is_known, .. }) => {
-            let why = if *is_known { "wrong password" } else { "it has no password for this mechanism" };
-            Some(format!("{} cannot log in: {why}", readable(identity.principal.as_bytes(), 200)))
+            let why = if *is_known { "wrong password" } else { "the user has no password for this mechanism" };
+            Some(format!("{} failed to authenticate: {why}", readable(identity.principal.as_bytes(), 200)))
         }
         _ => None,
     }
@@ -27,9 +27,9 @@ pub(crate) fn text_of(event: &Event) -> Option<String> {
 pub struct Refusals {
     counts: BTreeMap<String, u64>,
     struck: BTreeMap<FaultIndex, Step>,
-    /// When each was last denied.
+    /// The step at which each denial last occurred.
     denials: BTreeMap<DenialFacts, Step>,
-    /// For each user, when its password was replaced, and whether it has tried to log in since.
+    /// For each user, the steps at which the password was changed and whether the user has tried to authenticate since.
     changes: BTreeMap<String, Vec<(Step, bool)>>,
 }
 
@@ -53,13 +53,14 @@ impl Refusals {
         }
     }
 
-    /// Each refusal in words, and how often it was.
+    /// Returns each rejection message with the number of times that it occurred.
     #[must_use]
     pub fn counted(&self) -> BTreeMap<String, u64> {
         self.counts.clone()
     }
 
-    /// The faults that have tested nothing: no request needed the right while it was gone, or nobody logged in after the change.
+    /// Returns the faults that tested nothing, because no request needed the revoked permission or no client authenticated after
+    /// the password change.
     #[must_use]
     pub fn untried(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {
         let is_tried = |fault: &SecurityFault, struck: Step| match fault {

@@ -1,13 +1,15 @@
-//! The login of one connection: SaslHandshake names a mechanism, and SaslAuthenticate carries its messages.
+//! SASL authentication for one connection. SaslHandshake selects a mechanism, and SaslAuthenticate carries the mechanism's
+//! messages.
 //!
-//! A password is judged by what the connection's own broker has read of the metadata log.
+//! A password is verified against the credentials that the connection's broker has read from the metadata log.
 //!
-//! Invariant: before a login has succeeded, and after its session has ended, no request is served but those of the login and, at the
-//! beginning, ApiVersions.
+//! Invariant: before authentication succeeds and after the session expires, the broker only accepts SASL requests and an initial
+//! ApiVersions request.
 //!
 //! Source: KIP-43, KIP-152, KIP-368; Kafka's `SaslServerAuthenticator`, `ScramSaslServer`, `PlainSaslServer`.
 //!
-//! Kafka differs: its passwords for PLAIN stand in the broker's file. Here they are those of SCRAM.
+//! Kafka differs: Kafka reads PLAIN passwords from the broker's configuration file, whereas the simulator reuses the SCRAM
+//! passwords.
 
 use bytes::Bytes;
 use tribunal::security::{Login, ScramMechanism, Secret};
@@ -23,10 +25,10 @@ use crate::cluster::{BrokerCluster, code};
 
 pub(crate) const HANDSHAKE: i16 = 17;
 pub(crate) const AUTHENTICATE: i16 = 36;
-/// The longest request before a login: Kafka's `sasl.server.max.receive.size`.
+/// The maximum request size before authentication (Kafka's `sasl.server.max.receive.size`).
 const REQUEST_MAX: usize = 524_288;
 
-/// The strongest is the last.
+/// The SASL mechanisms, ordered from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mechanism {
     Plain,
@@ -43,11 +45,11 @@ impl Mechanism {
         }
     }
 
-    /// Those of a setting, or all.
+    /// Parses a comma-separated list of mechanisms, or returns all mechanisms if the setting is absent.
     pub fn enabled(setting: Option<&str>) -> Result<Vec<Self>, String> {
         let named = |name: &str| {
             let known = Self::ALL.into_iter().find(|mechanism| mechanism.name() == name.trim());
-            known.ok_or_else(|| format!("{MECHANISMS_KEY} has `{name}`; served are {}", Self::ALL.map(Self::name).join(", ")))
+            known.ok_or_else(|| format!("unsupported mechanism `{name}` in {MECHANISMS_KEY}: expected one of {}", Self::ALL.map(Self::name).join(", ")))
         };
         setting.map_or_else(|| Ok(Self::ALL.to_vec()), |names| names.split(',').map(named).collect())
     }
@@ -57,7 +59,7 @@ impl Mechanism {
 enum Stage {
     #[default]
     Greeting,
-    /// The client's first message is to come.
+    /// A mechanism has been selected, and the server is waiting for the client's first message.
     Chosen(Mechanism),
     Challenged(Mechanism, Box<(String, Login, Challenge)>),
     LoggedIn,
@@ -67,23 +69,24 @@ enum Stage {
 #[derive(Default)]
 pub(crate) struct Sasl {
     stage: Stage,
-    /// After version 0 of SaslHandshake the messages come without the headers of requests.
+    /// Whether SASL messages arrive without request headers, as they do after SaslHandshake version 0.
     is_bare: bool,
-    /// Of the last login, which the next one has to repeat.
+    /// The mechanism and user of the last authentication, which a reauthentication must match.
     previous: Option<(Mechanism, String)>,
-    /// When the session ends.
+    /// The time at which the session expires.
     ends: Option<Instant>,
 }
 
-/// What becomes of a request.
+/// The action to take for a request.
 pub(crate) enum SaslStep {
-    /// It is no part of a login, and is served.
+    /// The request is not part of authentication and is handled normally.
     Serve,
-    /// The body of its answer.
+    /// Sends this response body to the client.
     Answer(Vec<u8>),
-    /// The exchange is over, and the broker has the last word. Without `success` it is not to be believed if it accepts.
+    /// The exchange is complete, and the simulated broker makes the final decision. If `success` is `None`, authentication fails
+    /// even if the broker accepts it.
     Judged { user: String, login: Login, success: Option<Vec<u8>>, failure: Option<Vec<u8>> },
-    /// The connection is closed, after this answer if there is one. With what users should know.
+    /// Closes the connection after sending the optional response. The string explains the reason to the user.
     Close(Option<Vec<u8>>, String),
 }
 
@@ -93,11 +96,12 @@ fn bytes_of(body: &impl Wire, at: Version) -> Vec<u8> {
     bytes
 }
 
-/// The end of an exchange: the server's last message, or why it failed. `None`: for the usual reason.
+/// The result of an exchange: either the server's final message or an error message. An error of `None` selects the default
+/// "invalid credentials" message.
 type Outcome = (String, Login, Result<String, Option<String>>);
 
 impl Sasl {
-    /// Whether the next frame is a message of the mechanism and no request.
+    /// Returns whether the next frame is a raw SASL token rather than a Kafka request.
     pub fn expects_bare(&self) -> bool {
         self.is_bare && matches!(self.stage, Stage::Chosen(_) | Stage::Challenged(..))
     }
@@ -118,24 +122,24 @@ impl Sasl {
         match (&self.stage, key) {
             (Stage::Greeting, versions::KEY) => SaslStep::Serve,
             (Stage::Greeting, HANDSHAKE) => self.handshake(input, at, port),
-            // Without an end of its session a client has no reason to, and is told ILLEGAL_SASL_STATE.
+            // If sessions never expire, a client has no reason to reauthenticate and receives ILLEGAL_SASL_STATE instead.
             (Stage::LoggedIn, HANDSHAKE) if self.ends.is_some() => self.handshake(input, at, port),
             (Stage::LoggedIn, _) if self.ends.is_some_and(|ends| now > ends) => {
-                close("has not logged in again within connections.max.reauth.ms, and its connection is closed")
+                close("did not reauthenticate within connections.max.reauth.ms, so its connection was closed")
             }
             (Stage::LoggedIn, _) => SaslStep::Serve,
             (Stage::Chosen(_) | Stage::Challenged(..), AUTHENTICATE) => match SaslAuthenticateRequest::read(input, at) {
                 Ok(request) => self.authenticate(&request.auth_bytes, Some(at), port, cluster, now),
-                Err(_) => close("sends a SaslAuthenticate that cannot be read"),
+                Err(_) => close("sent a malformed SaslAuthenticate request"),
             },
-            _ => close(&format!("sends a request without a login: the ports have security.protocol={}", port.protocol.name())),
+            _ => close(&format!("sent a request without authenticating, but the brokers use security.protocol={}", port.protocol.name())),
         }
     }
 
     fn handshake(&mut self, input: &mut Reader, at: Version, port: &PortSecurity) -> SaslStep {
         let wanted = SaslHandshakeRequest::read(input, at).map(|request| request.mechanism).unwrap_or_default();
         let mechanisms: Vec<String> = port.mechanisms.iter().map(|mechanism| mechanism.name().to_owned()).collect();
-        let why = format!("asks for a sasl.mechanism that is none of {}", mechanisms.join(", "));
+        let why = format!("requested a sasl.mechanism other than {}", mechanisms.join(", "));
         let answer = |error_code| bytes_of(&SaslHandshakeResponse { error_code, mechanisms, ..Default::default() }, at);
         let Some(mechanism) = port.mechanisms.iter().copied().find(|mechanism| mechanism.name() == wanted) else {
             self.stage = Stage::Failed;
@@ -145,7 +149,7 @@ impl Sasl {
         SaslStep::Answer(answer(code::NONE))
     }
 
-    /// Takes a message of the mechanism. `at`: the version of its request, if it came in one.
+    /// Handles a SASL message. `at` is the version of the enclosing request, or `None` for a raw token.
     pub fn authenticate(
         &mut self,
         message: &[u8],
@@ -172,7 +176,7 @@ impl Sasl {
                 let (user, login, challenge) = *waiting;
                 (mechanism, (user, login, challenge.judge(message).ok_or(None)))
             }
-            Stage::Greeting | Stage::LoggedIn | Stage::Failed => unreachable!("a message is taken only during an exchange"),
+            Stage::Greeting | Stage::LoggedIn | Stage::Failed => unreachable!("SASL messages are only handled during an exchange"),
         };
         if let Some((before, was)) = self.previous.as_ref().filter(|_| result.is_ok()) {
             if *before != mechanism {
@@ -204,11 +208,11 @@ impl Sasl {
 
 const OTHER_USER: &str = "Authentication failed: Client requested an authorization id that is different from username";
 
-/// `ACTS-AS \0 USER \0 PASSWORD` (RFC 4616).
+/// Verifies a PLAIN message, which has the form `AUTHZID \0 USER \0 PASSWORD` (RFC 4616).
 fn plain(message: &[u8], port: &PortSecurity, cluster: &BrokerCluster<'_>) -> Outcome {
     let failed = |user: &str, scram, why: &str| (user.to_owned(), Login::Password(scram, Secret::WRONG), Err(Some(why.to_owned())));
     let parts: Vec<&[u8]> = message.split(|byte| *byte == 0).collect();
-    // A message of another form may have its password anywhere, so no part of it is taken for a name.
+    // A malformed message could contain the password anywhere, so no part of it is used as a username.
     let [acts_as, user, password] = parts[..] else {
         return failed(
             "?",

@@ -1,4 +1,4 @@
-//! The server's side of SCRAM (RFC 5802) without channel binding, as Kafka has it. The hashes are those of `ring`.
+//! The server side of SCRAM (RFC 5802) without channel binding, as in Kafka. The hash functions come from `ring`.
 
 use std::num::NonZeroU32;
 
@@ -8,14 +8,14 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::{digest, hmac, pbkdf2};
 use tribunal::security::ScramMechanism;
 
-/// 128 random bits as hexadecimal digits.
+/// Returns 128 random bits as a hexadecimal string.
 pub(super) fn random_text() -> String {
     let mut bytes = [0; 16];
-    SystemRandom::new().fill(&mut bytes).expect("the operating system has random numbers");
+    SystemRandom::new().fill(&mut bytes).expect("the operating system should provide random numbers");
     format!("{:032x}", u128::from_be_bytes(bytes))
 }
 
-/// What a server keeps of a password: enough to judge a proof, and not enough to make one.
+/// The keys that a server stores for a password. The keys can verify a client's proof but cannot forge one.
 #[derive(Clone)]
 pub(crate) struct Keys {
     pub mechanism: ScramMechanism,
@@ -48,7 +48,7 @@ impl Keys {
         Self::of_salted(mechanism, &salted, salt, iterations)
     }
 
-    /// From what an admin client sends, which never is the password itself (KIP-554).
+    /// Derives the keys from a salted password, which admin clients send instead of the password itself (KIP-554).
     pub fn of_salted(mechanism: ScramMechanism, salted: &[u8], salt: Vec<u8>, iterations: u32) -> Self {
         let stored = hash(mechanism, &sign(mechanism, salted, b"Client Key"));
         Self { mechanism, iterations, salt, stored, server: sign(mechanism, salted, b"Server Key") }
@@ -58,20 +58,20 @@ impl Keys {
         self.is_stored(&Self::of_password(self.mechanism, password, self.salt.clone(), self.iterations).stored)
     }
 
-    /// By their signatures, which `ring` compares in a time that tells nothing.
+    /// Compares `key` with the stored key by their HMACs, which `ring` verifies in constant time.
     fn is_stored(&self, key: &[u8]) -> bool {
         let signer = hmac::Key::new(algorithms(self.mechanism).0, &self.server);
         hmac::verify(&signer, key, hmac::sign(&signer, &self.stored).as_ref()).is_ok()
     }
 }
 
-/// The first message of a client: `n,,n=alice,r=NONCE`.
+/// The client's first message, such as `n,,n=alice,r=NONCE`.
 pub(super) struct ClientFirst<'m> {
     pub user: String,
-    /// As whom it wants to act; empty for itself.
+    /// The authorization ID, which is empty if the client acts as itself.
     pub acts_as: String,
     nonce: &'m str,
-    /// Without its header.
+    /// The message without its GS2 header.
     bare: &'m str,
 }
 
@@ -86,30 +86,30 @@ impl<'m> ClientFirst<'m> {
     }
 }
 
-/// An exchange that waits for the proof of its client.
+/// A SCRAM exchange that is waiting for the client's proof.
 pub(super) struct Challenge {
     keys: Keys,
     nonce: String,
-    /// The first two messages, which the proof signs.
+    /// The first two messages of the exchange, which the proof signs.
     so_far: String,
 }
 
 impl Challenge {
-    /// Returns also the server's first message.
+    /// Starts an exchange and returns it together with the server's first message.
     pub fn new(first: &ClientFirst<'_>, keys: Keys, own_nonce: &str) -> (Self, String) {
         let nonce = format!("{}{own_nonce}", first.nonce);
         let message = format!("r={nonce},s={},i={}", BASE64.encode(&keys.salt), keys.iterations);
         (Self { keys, nonce, so_far: format!("{},{message}", first.bare) }, message)
     }
 
-    /// The server's last message, if that of the client proves the password.
+    /// Returns the server's final message if the client's proof is valid.
     pub fn judge(&self, message: &[u8]) -> Option<String> {
         let (unproved, proof) = std::str::from_utf8(message).ok()?.rsplit_once(",p=")?;
         let nonce = unproved.strip_prefix("c=")?.split(',').nth(1)?.strip_prefix("r=")?;
         let (mechanism, signed) = (self.keys.mechanism, format!("{},{unproved}", self.so_far));
         let (proof, signature) = (BASE64.decode(proof).ok()?, sign(mechanism, &self.keys.stored, signed.as_bytes()));
         let client_key: Vec<u8> = proof.iter().zip(&signature).map(|(one, other)| one ^ other).collect();
-        // Older versions of librdkafka put their own part in front of it once more, and Kafka lets them.
+        // Older versions of librdkafka prepend the client nonce a second time, and Kafka accepts that.
         let is_proved =
             nonce.ends_with(&self.nonce) && proof.len() == signature.len() && self.keys.is_stored(&hash(mechanism, &client_key));
         is_proved.then(|| format!("v={}", BASE64.encode(sign(mechanism, &self.keys.server, signed.as_bytes()))))
@@ -120,7 +120,7 @@ impl Challenge {
 mod tests {
     use super::*;
 
-    /// The example of RFC 7677, section 3.
+    /// Uses the example from RFC 7677, section 3.
     #[test]
     fn the_exchange_of_the_standard_is_accepted_and_no_other() {
         let salt = BASE64.decode("W22ZaJ0SNY7soEsUEjb6gQ==").expect("it is Base64");

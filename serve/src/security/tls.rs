@@ -1,7 +1,7 @@
-//! Certificates by `rcgen`, and TLS on a socket by `rustls`.
+//! Issues certificates with `rcgen` and runs TLS on a socket with `rustls`.
 //!
-//! A real client judges the certificate of a broker by its own clock, and a broker that of a client by its simulated one. The key of the
-//! authority is never written, so there are no other certificates than those made here.
+//! An external client validates a broker's certificate against the real clock, and a broker validates a client's certificate
+//! against its simulated clock. The CA's private key is never written to disk, so only this module can issue valid certificates.
 
 use std::collections::BTreeMap;
 use std::io::{self, IoSlice, Read as _, Write as _};
@@ -21,16 +21,16 @@ use tribunal::scenario::{Holder, Validity};
 use tribunal::sim::world::World;
 use tribunal::time::Timestamp;
 
-/// As the world has it; `None` for a certificate that the scenario says nothing about.
+/// A certificate's validity period in simulated time, or `None` if the scenario does not specify one.
 type Dates = Option<(Timestamp, Timestamp)>;
 
-/// As PEM.
+/// A user's certificate and private key in PEM format.
 pub(super) struct UserCertificate {
     pub certificate: String,
     pub key: String,
 }
 
-/// The wall clock of a broker, in seconds since 1970.
+/// A broker's wall-clock time, in seconds since the Unix epoch.
 #[derive(Debug, Default)]
 struct BrokerClock(AtomicU64);
 
@@ -40,23 +40,23 @@ impl TimeProvider for BrokerClock {
     }
 }
 
-/// Signs the certificates of brokers and users.
+/// The certificate authority that signs broker and user certificates.
 pub(crate) struct Authority {
     issuer: CertifiedIssuer<'static, KeyPair>,
-    /// The names and addresses by which clients reach the brokers.
+    /// The host names and addresses that clients use to reach the brokers.
     names: Vec<String>,
     needs_client_certificates: bool,
-    /// How far real time is ahead of that of the world, in ms.
+    /// The offset of real time from simulated time, in milliseconds.
     ahead_ms: i64,
     clocks: BTreeMap<BrokerId, Arc<BrokerClock>>,
     brokers: BTreeMap<BrokerId, (Dates, Arc<ServerConfig>)>,
     users: BTreeMap<String, Dates>,
-    /// The name in each certificate of a user, also in those that were replaced.
+    /// Every user certificate issued so far, including replaced certificates, with its username.
     issued: Vec<(CertificateDer<'static>, String)>,
 }
 
 fn failed(why: impl std::fmt::Display) -> String {
-    format!("a certificate cannot be made: {why}")
+    format!("cannot create a certificate: {why}")
 }
 
 fn named(name: &str, alternatives: Vec<String>) -> Result<CertificateParams, String> {
@@ -72,7 +72,7 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
         let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().map_err(failed)?).map_err(failed)?;
-        // A name that no certificate can have is found now, and not by the first client.
+        // Detect invalid host names now rather than when the first client connects.
         named("broker", names.clone())?;
         let ahead_ms = crate::now().0 - world.wall_of(None).0;
         let (clocks, brokers, users) = Default::default();
@@ -104,13 +104,13 @@ impl Authority {
         (params.not_before, params.not_after) = (date(from), date(until));
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![purpose];
-        // Python refuses a certificate without it since 3.13.
+        // Since version 3.13, Python rejects certificates that lack this extension.
         params.use_authority_key_identifier_extension = true;
         let key = KeyPair::generate().map_err(failed)?;
         Ok((params.signed_by(&key, &self.issuer).map_err(failed)?, key))
     }
 
-    /// A certificate for a user that has none, or has another one in the world.
+    /// Issues a certificate if the user has none yet or if the user's simulated certificate has changed.
     pub(super) fn renew_user(&mut self, user: &str, world: &World) -> Result<Option<UserCertificate>, String> {
         let dates = world.validity_of(&Holder::User(user.to_owned()));
         if self.users.get(user) == Some(&dates) {
@@ -122,7 +122,7 @@ impl Authority {
         Ok(Some(UserCertificate { certificate: certificate.pem(), key: key.serialize_pem() }))
     }
 
-    /// Begins TLS on a new connection, with the certificate that the broker has now.
+    /// Starts TLS on a new connection, using the broker's current certificate.
     pub fn accept(&mut self, broker: BrokerId, world: &World) -> Result<Tls, String> {
         let dates = world.validity_of(&Holder::Server(ProcessId::Broker(broker)));
         let config = match self.brokers.get(&broker) {
@@ -136,7 +136,7 @@ impl Authority {
     fn config(&mut self, broker: BrokerId, dates: Dates) -> Result<ServerConfig, String> {
         let (certificate, key) =
             self.issue(named(&broker.to_string(), self.names.clone())?, dates, ExtendedKeyUsagePurpose::ServerAuth)?;
-        #[allow(deprecated, reason = "ring has no post-quantum key exchange, and builds without a C++ toolchain")]
+        #[allow(deprecated, reason = "ring lacks post-quantum key exchange, but it builds without a C++ toolchain")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let verifier = if self.needs_client_certificates {
             let mut roots = RootCertStore::empty();
@@ -150,23 +150,24 @@ impl Authority {
         let key = PrivatePkcs8KeyDer::from(key.serialize_der()).into();
         let mut config =
             builder.with_client_cert_verifier(verifier).with_single_cert(vec![certificate.der().clone()], key).map_err(failed)?;
-        // A session that is resumed shows no certificates, and would hide that one has ended.
+        // Disable session resumption, because a resumed session skips certificate validation and would hide an expired certificate.
         (config.session_storage, config.send_tls13_tickets) = (Arc::new(NoServerSessionStorage {}), 0);
         Ok(config)
     }
 
-    /// The common name in the certificate of a client. Kafka needs `ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/` to take it for the user.
+    /// Returns the common name in the client's certificate. Kafka needs `ssl.principal.mapping.rules=RULE:^CN=(.*)$/$1/` to use the
+    /// common name as the principal.
     pub fn user_of(&self, tls: &Tls) -> Option<&str> {
         let shown = tls.0.peer_certificates()?.first()?;
         self.issued.iter().find(|(certificate, _)| certificate == shown).map(|(_, user)| user.as_str())
     }
 }
 
-/// TLS on a socket that never blocks.
+/// A TLS session on a non-blocking socket.
 pub(crate) struct Tls(Box<ServerConnection>);
 
 impl Tls {
-    /// As `read` of the socket. Errors: also those of TLS, see [`explain`].
+    /// Reads decrypted data from the socket. The returned error may be a TLS error, which [`explain`] can describe.
     pub fn read(&mut self, socket: &mut TcpStream, into: &mut [u8]) -> io::Result<usize> {
         loop {
             match self.0.reader().read(into) {
@@ -175,14 +176,14 @@ impl Tls {
             }
             self.0.read_tls(socket)?;
             let processed = self.0.process_new_packets();
-            // The rest of the handshake, or the alert that says why it failed.
+            // Send the rest of the handshake, or the alert that explains why the handshake failed.
             let flushed = self.flush(socket);
             processed.map_err(io::Error::other)?;
             flushed.or_else(|error| if error.kind() == io::ErrorKind::WouldBlock { Ok(()) } else { Err(error) })?;
         }
     }
 
-    /// Takes as much as its buffer has room for, when what it has taken before has left.
+    /// Flushes earlier data, then accepts as much new data as the TLS buffer can hold.
     pub fn write(&mut self, socket: &mut TcpStream, parts: &[IoSlice<'_>]) -> io::Result<usize> {
         self.flush(socket)?;
         self.0.writer().write_vectored(parts)
@@ -197,28 +198,29 @@ impl Tls {
 
     pub fn close(&mut self, socket: &mut TcpStream) {
         self.0.send_close_notify();
-        // The socket is closed anyway.
+        // Ignore write errors, because the socket is about to be closed.
         let _ = self.flush(socket);
     }
 }
 
-/// What users should know about a failed handshake; `None` for an error of the socket.
+/// Describes a failed TLS handshake for the user. Returns `None` for a socket error.
 pub(crate) fn explain(error: &io::Error) -> Option<String> {
     use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
     Some(match error.get_ref()?.downcast_ref::<Error>()? {
-        Error::InvalidMessage(_) => "speaks without TLS to ports that have it: see security.protocol".to_owned(),
-        Error::NoCertificatesPresented => "shows no certificate, and the ports need one".to_owned(),
+        Error::InvalidMessage(_) => "connected to a TLS port without TLS: check security.protocol".to_owned(),
+        Error::NoCertificatesPresented => "presented no certificate, but the brokers require one".to_owned(),
         Error::InvalidCertificate(Wrong::Expired | Wrong::ExpiredContext { .. }) => {
-            "shows a certificate that has expired by the broker's clock".to_owned()
+            "presented a certificate that has expired according to the broker's clock".to_owned()
         }
         Error::InvalidCertificate(Wrong::NotValidYet | Wrong::NotValidYetContext { .. }) => {
-            "shows a certificate that is not valid yet by the broker's clock".to_owned()
+            "presented a certificate that is not yet valid according to the broker's clock".to_owned()
         }
-        Error::InvalidCertificate(_) => "shows a certificate that this cluster has not made: each start makes new ones".to_owned(),
-        Error::AlertReceived(Alert::CertificateExpired) => "refuses the broker's certificate, which has expired".to_owned(),
+        Error::InvalidCertificate(_) => "presented a certificate that this cluster did not issue (certificates are regenerated at every start)".to_owned(),
+        Error::AlertReceived(Alert::CertificateExpired) => "rejected the broker's certificate because it has expired".to_owned(),
         Error::AlertReceived(alert) => {
-            format!("refuses the broker's certificate ({alert:?}): is it valid, and is ca.pem that of this start?")
+            format!("rejected the broker's certificate ({alert:?}): check that the certificate is valid and that ca.pem is from \
+             the current run")
         }
-        other => format!("fails in TLS: {other}"),
+        other => format!("failed with a TLS error: {other}"),
     })
 }

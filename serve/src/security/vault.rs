@@ -1,4 +1,4 @@
-//! What the numbers of passwords stand for, see [`Secret`].
+//! Maps the model's numeric password IDs ([`Secret`]) to real passwords and keys.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -7,10 +7,10 @@ use tribunal::security::{Credential, ScramMechanism, Secret};
 
 use super::scram::{Keys, random_text};
 
-/// Shared by all calls of a host, which has one thread.
+/// The credential store that all requests on a host share. The host is single-threaded, so no locking is needed.
 #[derive(Default)]
 pub(crate) struct Vault {
-    /// Those of the scenario's users. Of one that a client has set there are only the keys.
+    /// The passwords of the scenario's users. For a password that a client has set, only the derived keys are known.
     passwords: RefCell<BTreeMap<(String, Secret), String>>,
     keys: RefCell<BTreeMap<(String, Secret, ScramMechanism), Keys>>,
     stored: Cell<u32>,
@@ -21,7 +21,7 @@ impl Vault {
         self.passwords.borrow_mut().insert((user.to_owned(), secret), password);
     }
 
-    /// It is drawn when it is first needed, by a broker or for the files of clients.
+    /// Returns a user's password. The password is generated when a broker or a client file first needs it.
     pub fn password(&self, user: &str, secret: Secret) -> String {
         self.passwords.borrow_mut().entry((user.to_owned(), secret)).or_insert_with(random_text).clone()
     }
@@ -32,7 +32,7 @@ impl Vault {
         self.keys.borrow_mut().entry((user.to_owned(), secret, mechanism)).or_insert_with(derive).clone()
     }
 
-    /// Keeps what a client has made of a new password.
+    /// Stores the keys for a password that a client has set.
     pub fn store(&self, user: &str, keys: Keys) -> Credential {
         let secret = Secret(Secret::FIRST_OUTSIDE.0.saturating_add(self.stored.replace(self.stored.get().saturating_add(1))));
         let credential = Credential { secret, iterations: keys.iterations };

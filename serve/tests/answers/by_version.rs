@@ -1,8 +1,8 @@
-//! For each API and each of its versions one request that Kafka answers with an error. What an older version cannot say, its answer says
-//! in other words, and clients decide by them whether to try again.
+//! Sends, for every version of every API, a request that Kafka rejects. Older versions substitute other codes for errors that they
+//! cannot express, and clients use those codes to decide whether to retry.
 //!
-//! `kafka-errors.tsv` has what Apache Kafka answers. This test wrote it, with the same requests: started with `KAFKA_BOOTSTRAP` it asks the
-//! cluster there, and writes the file instead of comparing it.
+//! `kafka-errors.tsv` contains Apache Kafka's responses to the same requests. If `KAFKA_BOOTSTRAP` is set, this test queries that
+//! cluster and rewrites the file instead of comparing against it.
 
 use std::fmt::{Debug, Write as _};
 
@@ -26,10 +26,10 @@ use crate::groups::is_loading;
 const RECORDED: &str = include_str!("kafka-errors.tsv");
 const UNKNOWN_ID: Uuid = Uuid([7; 16]);
 
-/// One request in each version.
+/// A request that is sent in every version of its API.
 struct Situation {
     api: i16,
-    /// What Kafka objects to.
+    /// The reason why Kafka rejects the request.
     what: &'static str,
     ask: fn(&Asked<'_>) -> String,
 }
@@ -38,21 +38,21 @@ struct Asked<'c> {
     cluster: &'c Cluster,
     api: i16,
     version: i16,
-    /// The id of `orders`.
+    /// The topic ID of `orders`.
     orders: Uuid,
-    /// For groups and producers that only this request has.
+    /// A group ID or transactional ID that is unique to this request.
     own: String,
 }
 
 impl Asked<'_> {
-    /// The errors in the answer of a broker.
+    /// Sends a request and returns the error codes in the broker's response.
     fn errors<T: Wire + Debug>(&self, client: &mut Client, request: &impl Wire) -> String {
         retry(|| {
             let Some(answer) = client.try_ask::<T>(self.api, self.version, request) else {
                 return Some("closed".to_owned());
             };
             let errors = errors_in(&answer);
-            // A new cluster is not ready yet.
+            // Retry while a new cluster is still starting up.
             let is_early = errors.iter().any(|error| is_loading(*error) || *error == code::CONCURRENT_TRANSACTIONS);
             (!is_early).then(|| errors.iter().map(i16::to_string).collect::<Vec<_>>().join("+"))
         })
@@ -74,14 +74,14 @@ impl Asked<'_> {
         self.errors::<T>(&mut self.cluster.coordinator(1, &self.own), request)
     }
 
-    /// The id and epoch of a producer that has been replaced.
+    /// Returns the ID and epoch of a producer that has been fenced.
     fn fenced(&self) -> (i64, i16) {
         let old = self.cluster.producer(&self.own);
         self.cluster.producer(&self.own);
         old
     }
 
-    /// Joins with a `group.instance.id`, and returns the generation.
+    /// Joins the group with a `group.instance.id` and returns the generation.
     fn static_member(&self) -> i32 {
         let protocol = join_group::JoinGroupRequestProtocol { name: "range".to_owned(), ..Default::default() };
         let request = join_group::JoinGroupRequest {
@@ -101,7 +101,7 @@ impl Asked<'_> {
     }
 }
 
-/// The errors that an answer has anywhere, each once; 0 for none. All messages name them `…error_code`.
+/// Returns the distinct error codes in a response, or 0 if there are none. Every message type names these fields `…error_code`.
 fn errors_in(answer: &impl Debug) -> Vec<i16> {
     let text = format!("{answer:?}");
     let numbers = text.split("error_code: ").skip(1).map(|rest| {
@@ -193,7 +193,7 @@ const RECORDS: &[Situation] = &[
         ask: |asked| {
             let topic = metadata::MetadataRequestTopic { name: None, topic_id: UNKNOWN_ID, ..Default::default() };
             let request = metadata::MetadataRequest { topics: Some(vec![topic]), ..Default::default() };
-            // Before, a name has to be there.
+            // The topic name is not nullable before version 10.
             if asked.version < 10 { "-".to_owned() } else { asked.of_any::<metadata::MetadataResponse>(&request) }
         },
     },
@@ -399,7 +399,7 @@ fn commit(asked: &Asked<'_>, generation: i32, group_instance_id: Option<String>)
     asked.of_group::<offset_commit::OffsetCommitResponse>(&request)
 }
 
-/// A request of `bert`, who does not have the `group.instance.id` any more.
+/// Sends a JoinGroup request. Member `bert` no longer owns the `group.instance.id`.
 fn join(asked: &Asked<'_>, member: &str, group_instance_id: Option<String>) -> String {
     let protocol = join_group::JoinGroupRequestProtocol { name: "range".to_owned(), ..Default::default() };
     let request = join_group::JoinGroupRequest {
@@ -450,7 +450,7 @@ fn sync(asked: &Asked<'_>, generation_id: i32, group_instance_id: Option<String>
     asked.of_group::<sync_group::SyncGroupResponse>(&request)
 }
 
-/// `bert` joins a group of the consumer protocol, and another member after him. Returns his epoch.
+/// Makes `bert` join a group with the consumer protocol, and returns the member epoch.
 fn consumer_member(asked: &Asked<'_>) -> i32 {
     let mut coordinator = asked.cluster.coordinator(0, &asked.own);
     let mut join = |member: &str, epoch: i32| {
@@ -638,7 +638,7 @@ fn commit_in_transaction(asked: &Asked<'_>, producer_id: i64, producer_epoch: i1
         partitions: vec![txn_offset_commit::TxnOffsetCommitRequestPartition::default()],
         ..Default::default()
     };
-    // Before version 3 a member does not say who it is.
+    // Before version 3, the request does not identify the member.
     let is_member = generation >= 0 && asked.version >= 3;
     let request = txn_offset_commit::TxnOffsetCommitRequest {
         transactional_id: asked.own.clone(),
@@ -979,7 +979,7 @@ const USERS: &[Situation] = &[
     },
 ];
 
-/// A line for each situation, with the errors from the first version to the last.
+/// Returns one line per test case, listing the error codes from the first version to the last.
 fn ask_all(cluster: &Cluster) -> String {
     let orders = cluster.create_topic("orders", 1);
     let mut text = "api\twhat Kafka objects to\terrors from the first version to the last\n".to_owned();

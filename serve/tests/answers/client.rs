@@ -1,4 +1,4 @@
-//! A client that speaks any version of Kafka's protocol, and a served cluster in this process.
+//! A test client that supports every version of the Kafka protocol, and an in-process served cluster.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -13,7 +13,7 @@ use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, M
 use tribunal_wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
 use tribunal_wire::{APIS, Reader, Uuid, Version, Wire};
 
-/// The errors that the tests expect, by Kafka's numbers.
+/// The Kafka error codes that the tests expect.
 pub mod code {
     pub const OFFSET_OUT_OF_RANGE: i16 = 1;
     pub const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
@@ -55,12 +55,12 @@ pub struct Client {
 impl Client {
     pub fn connect(address: &str) -> Self {
         let socket = TcpStream::connect(address).expect("the broker listens");
-        // Only so that a test ends if an answer is missing.
+        // The timeout only prevents a test from hanging when a response never arrives.
         socket.set_read_timeout(Some(Duration::from_secs(60))).expect("it is a socket");
         Self { socket, correlation: 0 }
     }
 
-    /// Sends a request, and returns its answer; `None` if the connection is closed instead.
+    /// Sends a request and returns the response, or `None` if the broker closes the connection instead.
     pub fn try_ask<T: Wire>(&mut self, key: i16, number: i16, body: &impl Wire) -> Option<T> {
         let at = version(key, number);
         self.correlation += 1;
@@ -80,7 +80,8 @@ impl Client {
         self.socket.read_exact(&mut length).ok()?;
         let mut frame = vec![0; usize::try_from(i32::from_be_bytes(length)).expect("it is a length")];
         self.socket.read_exact(&mut frame).ok()?;
-        // The answer to ApiVersions has the oldest header, since the client does not know the broker's versions yet (KIP-511).
+        // The ApiVersions response uses the oldest header format, because the client does not know the broker's versions yet
+        // (KIP-511).
         let body = frame.split_off(if at.is_flexible && key != 18 { 5 } else { 4 });
         let answer = T::read(&mut Reader::new(body.into()), at);
         Some(answer.unwrap_or_else(|error| panic!("this is no answer to API {key} in version {number}: {error}")))
@@ -91,10 +92,10 @@ impl Client {
     }
 }
 
-/// Three brokers, unless a scenario says otherwise.
+/// A cluster with three brokers, unless a scenario specifies otherwise.
 pub struct Cluster {
     bootstrap: String,
-    /// `None` for a cluster that runs by itself.
+    /// The in-process cluster, or `None` when testing an external cluster.
     _served: Option<Served>,
 }
 
@@ -103,12 +104,12 @@ impl Cluster {
         Self::from(Served::start(None, 1).expect("it starts"))
     }
 
-    /// A cluster that runs by itself, as Apache Kafka.
+    /// Connects to an external cluster, such as Apache Kafka.
     pub fn at(bootstrap: String) -> Self {
         Self { bootstrap, _served: None }
     }
 
-    /// The cluster of a scenario with this text.
+    /// Starts the cluster that the given scenario text describes.
     pub fn of(text: &str) -> Self {
         let scenario = Scenario::read(text, "cluster").expect("it has no mistake");
         Self::from(Served::start(Some(&scenario), 1).expect("it starts"))
@@ -119,7 +120,7 @@ impl Cluster {
         Client::connect(self.bootstrap.split(',').nth(index).expect("there is such a broker"))
     }
 
-    /// Creates a topic with a replica on each broker, and returns its id.
+    /// Creates a topic with a replica on every broker, and returns the topic ID.
     pub fn create_topic(&self, name: &str, partitions: i32) -> Uuid {
         let brokers = i16::try_from(self.bootstrap.split(',').count()).expect("there are few");
         let topic =
@@ -127,20 +128,20 @@ impl Cluster {
         let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
         let created: CreateTopicsResponse = self.connect(1).ask(19, 7, &request);
         assert_eq!(created.topics[0].error_code, 0, "{created:?}");
-        // The others learn of it later.
+        // Wait until the other brokers know about the topic.
         for broker in 2..=i32::from(brokers) {
             leader(&mut self.connect(broker), name);
         }
         created.topics[0].topic_id
     }
 
-    /// A connection to the leader of a topic's first partition.
+    /// Connects to the leader of a topic's first partition.
     pub fn leader(&self, topic: &str) -> Client {
         let leader = leader(&mut self.connect(1), topic);
         self.connect(leader)
     }
 
-    /// A connection to the coordinator of a group (0) or of a transactional id (1).
+    /// Connects to the coordinator of a group (key type 0) or of a transactional ID (key type 1).
     pub fn coordinator(&self, key_type: i8, key: &str) -> Client {
         let request = FindCoordinatorRequest { key_type, coordinator_keys: vec![key.to_owned()], ..Default::default() };
         retry(|| {
@@ -149,7 +150,7 @@ impl Cluster {
         })
     }
 
-    /// A producer with a transactional id: its id and epoch.
+    /// Initializes a transactional producer and returns its producer ID and epoch.
     pub fn producer(&self, id: &str) -> (i64, i16) {
         let mut coordinator = self.coordinator(1, id);
         let request = InitProducerIdRequest {
@@ -172,7 +173,7 @@ impl From<Served> for Cluster {
     }
 }
 
-/// Asks until there is an answer: a new cluster elects leaders and creates internal topics.
+/// Retries until `ask` succeeds, because a new cluster needs time to elect leaders and create internal topics.
 pub fn retry<T>(mut ask: impl FnMut() -> Option<T>) -> T {
     for _ in 0..2_000 {
         if let Some(answer) = ask() {
@@ -191,7 +192,8 @@ fn leader(client: &mut Client, topic: &str) -> i32 {
     })
 }
 
-/// A request to write one record to the first partition of `orders`, in any version before topics had ids.
+/// Builds a request that writes one record to the first partition of `orders`. The request works with any version that predates
+/// topic IDs.
 pub fn produce_request(batch: bytes::Bytes, transactional_id: Option<&str>) -> ProduceRequest {
     let partition_data = vec![PartitionProduceData { records: Some(batch), ..Default::default() }];
     let topic_data = vec![TopicProduceData { name: "orders".to_owned(), partition_data, ..Default::default() }];
@@ -204,7 +206,7 @@ pub fn produce_request(batch: bytes::Bytes, transactional_id: Option<&str>) -> P
     }
 }
 
-/// A batch with one record; `producer`: its id and epoch, and the sequence of the record.
+/// Builds a batch with one record. `producer` holds the producer ID, the producer epoch and the record's sequence number.
 pub fn batch(producer: Option<(i64, i16, u32)>) -> bytes::Bytes {
     use tribunal::event::ProducerFacts;
     use tribunal::ids::{ProducerEpoch, ProducerId, Sequence};
@@ -219,7 +221,7 @@ pub fn batch(producer: Option<(i64, i16, u32)>) -> bytes::Bytes {
     stamp_producer(&batch, facts, true)
 }
 
-/// The error of the only partition.
+/// Returns the error code of the only partition in the response.
 pub fn produced(response: &ProduceResponse) -> i16 {
     response.responses[0].partition_responses[0].error_code
 }

@@ -1,4 +1,4 @@
-//! Groups: members of both protocols, their offsets, and what operators ask about them.
+//! Tests group membership under both protocols, committed offsets, and the admin APIs for groups.
 
 use bytes::Bytes;
 use tribunal_wire::messages::consumer_group_heartbeat::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
@@ -15,7 +15,7 @@ use tribunal_wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssi
 
 use crate::client::{Client, Cluster, code, retry};
 
-/// Joins a group of the consumer protocol, or reports `owned` partitions of a topic to it.
+/// Builds a consumer protocol heartbeat, which either joins the group or reports the member's owned partitions.
 pub fn heartbeat(topics: Option<Vec<String>>, member: &str, epoch: i32) -> ConsumerGroupHeartbeatRequest {
     ConsumerGroupHeartbeatRequest {
         group_id: "packers".to_owned(),
@@ -28,7 +28,7 @@ pub fn heartbeat(topics: Option<Vec<String>>, member: &str, epoch: i32) -> Consu
     }
 }
 
-/// The first member of `packers`, which reads `orders`.
+/// Joins the `packers` group with a subscription to `orders`.
 pub fn join(coordinator: &mut Client, version: i16, member: &str) -> ConsumerGroupHeartbeatResponse {
     let request = heartbeat(Some(vec!["orders".to_owned()]), member, 0);
     retry(|| {
@@ -54,7 +54,7 @@ fn fetch_offset(coordinator: &mut Client, version: i16, group: &str) -> (i16, Of
     (fetched.error_code, fetched.topics.first().map(|topic| topic.partitions[0].clone()).unwrap_or_default())
 }
 
-/// KIP-1082: clients before it, as Java 3.9, leave their id to the coordinator.
+/// Clients that predate KIP-1082, such as Java 3.9, let the coordinator assign their member ID.
 #[test]
 fn a_member_without_an_id_gets_one_in_the_first_version() {
     let cluster = Cluster::start();
@@ -82,7 +82,8 @@ fn an_operator_removes_a_member_of_the_consumer_protocol() {
     assert_eq!(fenced.error_code, code::UNKNOWN_MEMBER_ID);
 }
 
-/// A consumer takes -1 for no offset, and begins where `auto.offset.reset` says. As offset 0 it would read everything again.
+/// A consumer treats -1 as no committed offset and applies `auto.offset.reset`. If -1 became 0, the consumer would reprocess
+/// everything.
 #[test]
 fn a_committed_offset_of_minus_one_stays_one() {
     let cluster = Cluster::start();
@@ -99,7 +100,7 @@ fn a_committed_offset_of_minus_one_stays_one() {
     }
 }
 
-/// Version 1 has no error of the whole answer, so kafka-go looks at the partitions alone.
+/// Version 1 has no top-level error code, so kafka-go only checks the partition errors.
 #[test]
 fn the_error_of_a_group_is_in_each_partition_of_the_first_offset_fetch() {
     let cluster = Cluster::start();
@@ -128,12 +129,12 @@ fn a_commit_to_a_group_that_is_gone_has_an_error_that_the_client_knows() {
     }
 }
 
-/// kafka-python and kafka-go read the subscription of other members, which may have data that only their own library knows.
+/// kafka-python and kafka-go parse other members' subscriptions, which may contain library-specific user data.
 #[test]
 fn a_member_is_described_with_its_own_bytes() {
     let cluster = Cluster::start();
     let mut coordinator = cluster.coordinator(0, "packers");
-    // Version 0 of a subscription, with user data.
+    // These bytes are a version 0 subscription with user data.
     let metadata = Bytes::from_static(b"\0\0\0\0\0\x01\0\x06orders\0\0\0\x04mine");
     let protocol = JoinGroupRequestProtocol { name: "range".to_owned(), metadata: metadata.clone(), ..Default::default() };
     let mut request = JoinGroupRequest {
@@ -167,7 +168,7 @@ fn a_member_is_described_with_its_own_bytes() {
     assert_eq!((&member.member_metadata, &member.member_assignment), (&metadata, &assignment));
 }
 
-/// Their protocols may have the same names, and nothing else in common.
+/// A Connect worker and a consumer may use the same protocol names, but their protocols are incompatible.
 #[test]
 fn a_worker_of_connect_is_not_let_into_a_group_of_consumers() {
     let cluster = Cluster::start();

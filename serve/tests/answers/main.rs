@@ -1,4 +1,4 @@
-//! Answers to clients as Apache Kafka 4.3 gives them, in the versions where they differ. Each test has a cluster of its own.
+//! Checks that responses match Apache Kafka 4.3 in the versions where behavior differs. Each test starts its own cluster.
 
 #![allow(
     clippy::indexing_slicing,
@@ -22,7 +22,8 @@ use tribunal_wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse
 use tribunal_wire::messages::metadata::{MetadataRequest, MetadataRequestTopic, MetadataResponse};
 use tribunal_wire::messages::produce::{PartitionProduceResponse, ProduceResponse};
 
-/// The Java client asks with an id and an empty name: for `describeTopics` by id, and for topics that a pattern has given a consumer.
+/// The Java client sends a topic ID with an empty name, both for `describeTopics` by ID and for topics assigned through a pattern
+/// subscription.
 #[test]
 fn a_topic_is_described_by_its_id_alone() {
     let cluster = Cluster::start();
@@ -49,13 +50,13 @@ fn a_position_below_the_first_offset_is_out_of_range() {
     assert_eq!(fetched.responses[0].partitions[0].error_code, code::OFFSET_OUT_OF_RANGE);
 }
 
-/// Writes to the first partition of `orders`, and returns its part of the answer.
+/// Writes to the first partition of `orders` and returns that partition's response.
 fn write(cluster: &Cluster, version: i16, records: bytes::Bytes) -> PartitionProduceResponse {
     let written: ProduceResponse = cluster.leader("orders").ask(0, version, &produce_request(records, None));
     written.responses[0].partition_responses[0].clone()
 }
 
-/// A client sends the innocent records beside it again, and reports this one.
+/// The client reports the invalid record and retries the valid records in the same batch.
 #[test]
 fn a_record_without_a_key_is_named_in_a_compacted_topic() {
     let cluster = Cluster::start();
@@ -105,7 +106,7 @@ fn clients_do_not_write_to_the_topics_of_the_coordinators() {
     assert_eq!(produced(&refused), code::INVALID_TOPIC_EXCEPTION);
 }
 
-/// Else a consumer with one deleted topic among many would ask without a pause.
+/// If the fetch returned immediately, a consumer with one deleted topic among many would fetch in a tight loop.
 #[test]
 fn an_unknown_partition_does_not_end_the_wait_for_the_others() {
     let cluster = Cluster::start();

@@ -1,4 +1,4 @@
-//! Requests of operators: configurations, new topics, features; carried out, and only validated.
+//! Tests admin requests for configurations, new topics and features, both in normal and in validate-only mode.
 
 use tribunal_wire::messages::alter_configs::{self, AlterConfigsRequest, AlterConfigsResponse};
 use tribunal_wire::messages::alter_replica_log_dirs::{
@@ -21,7 +21,7 @@ use crate::client::{Client, Cluster, code, retry};
 
 const TOPIC: i8 = 2;
 
-/// The keys that `orders` has set itself.
+/// Returns the topic-level configuration overrides of `orders`.
 fn own_configs(client: &mut Client) -> Vec<(String, String)> {
     let resource = DescribeConfigsResource {
         resource_type: TOPIC,
@@ -35,7 +35,7 @@ fn own_configs(client: &mut Client) -> Vec<(String, String)> {
     own.map(|config| (config.name.clone(), config.value.clone().unwrap_or_default())).collect()
 }
 
-/// kafkajs and kafka-go have no other way to change a configuration.
+/// AlterConfigs is the only way for kafkajs and kafka-go to change a configuration.
 #[test]
 fn the_older_request_replaces_a_whole_configuration() {
     let cluster = Cluster::start();
@@ -156,11 +156,12 @@ fn a_replica_is_asked_into_the_directory_that_it_has() {
     assert_eq!((alter("orders"), alter("parcels")), (0, code::REPLICA_NOT_AVAILABLE));
 }
 
-/// Without an authorizer a client may do everything. An answer tells it only when it is asked, and not beside an error.
+/// Without an authorizer, a client may perform every operation. A response lists the operations only on request, and never together
+/// with an error.
 #[test]
 fn the_operations_that_a_client_may_do_are_told_when_it_asks() {
     const NOT_TOLD: i32 = i32::MIN;
-    // As Apache Kafka 4.3 answers: a bit for each operation.
+    // These bit fields, with one bit per operation, are the values that Apache Kafka 4.3 returns.
     let (of_topic, of_group, of_cluster) = (3_576, 3_400, 8_096);
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);

@@ -1,4 +1,4 @@
-//! The settings of Kafka's socket server, and a cluster of one broker.
+//! Tests the socket server settings and a single-broker cluster.
 
 use tribunal_wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 use tribunal_wire::messages::produce::ProduceResponse;
@@ -43,7 +43,7 @@ fn a_request_larger_than_allowed_ends_its_connection() {
     assert!(client.try_ask::<ProduceResponse>(0, 9, &produce_request(batch(None), None)).is_none());
 }
 
-/// As in a developer's own Kafka, whose file sets one replica for the internal topics.
+/// This setup matches a developer's local Kafka, which sets the replication factor of the internal topics to 1.
 #[test]
 fn one_broker_has_groups_and_transactions() {
     let cluster = one_broker("");

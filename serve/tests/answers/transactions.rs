@@ -1,4 +1,4 @@
-//! Transactions of older and newer clients.
+//! Tests transactions with both older and newer clients.
 
 use tribunal_wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnResponse, AddPartitionsToTxnTopic,
@@ -27,8 +27,8 @@ fn state(coordinator: &mut Client) -> String {
     described.transaction_states[0].transaction_state.clone()
 }
 
-/// KIP-890: an older client adds its partitions by itself. If its leader did, a batch that arrives late would open a transaction that
-/// nobody ends, and readers with `read_committed` would wait for its time-out.
+/// Clients that predate KIP-890 add partitions to a transaction themselves. If the leader added them instead, a late batch would
+/// open a transaction that no client ends, and `read_committed` consumers would stall until the transaction timed out.
 #[test]
 fn a_late_write_of_an_older_client_opens_no_transaction() {
     let cluster = Cluster::start();
@@ -75,7 +75,7 @@ fn error_of(coordinator: &mut Client, request: &TxnOffsetCommitRequest) -> i16 {
     })
 }
 
-/// KIP-447: otherwise the offset of the new owner goes back, and its records are processed twice.
+/// Without the fencing from KIP-447, the new owner's committed offset would move backward and records would be processed twice.
 #[test]
 fn a_member_that_has_lost_a_partition_commits_nothing_for_it_in_a_transaction() {
     let cluster = Cluster::start();
@@ -83,7 +83,7 @@ fn a_member_that_has_lost_a_partition_commits_nothing_for_it_in_a_transaction() 
     let producer = cluster.producer(ID);
     let mut coordinator = cluster.coordinator(0, "packers");
     assert_eq!(join(&mut coordinator, 1, "anna").member_epoch, 1);
-    // A second member takes one of the two partitions.
+    // A second member takes over one of the two partitions.
     join(&mut coordinator, 1, "bert");
     let mut beat = |member: &str, epoch: i32, partitions: Vec<i32>| -> ConsumerGroupHeartbeatResponse {
         let owned = TopicPartitions { topic_id, partitions, ..Default::default() };
@@ -130,13 +130,13 @@ fn an_unknown_partition_keeps_the_others_out_of_the_transaction() {
     assert_eq!(state(&mut coordinator), "Empty");
 }
 
-/// Errors that a version does not know: for each such API the last version without it and the first one with it.
+/// For each affected API, tests the last version without the error code and the first version with it.
 #[test]
 fn a_fenced_producer_is_told_so_in_the_words_of_its_version() {
     let cluster = Cluster::start();
     cluster.create_topic("orders", 1);
     let (id, epoch) = cluster.producer(ID);
-    // The second instance has the next epoch.
+    // The second producer instance gets the next epoch.
     assert_eq!(cluster.producer(ID), (id, epoch + 1));
     let mut coordinator = cluster.coordinator(1, ID);
     for (version, expected) in [(1, code::INVALID_PRODUCER_EPOCH), (2, code::PRODUCER_FENCED)] {
@@ -177,7 +177,7 @@ fn a_fenced_producer_is_told_so_in_the_words_of_its_version() {
     }
 }
 
-/// The ids that the brokers list, and the states in the request that none of them knows.
+/// Returns the transactional IDs that the brokers list, and the requested states that no broker recognizes.
 fn listed(cluster: &Cluster, request: &ListTransactionsRequest) -> (Vec<String>, Vec<String>) {
     let answers = (1..=3).map(|broker| cluster.connect(broker).ask::<ListTransactionsResponse>(66, 2, request));
     let answers: Vec<ListTransactionsResponse> = answers.collect();
@@ -205,7 +205,7 @@ fn a_list_of_transactions_is_filtered_by_state_producer_and_duration() {
             ListTransactionsRequest { producer_id_filters: vec![id, idle], state_filters: vec!["Empty".to_owned()], ..all.clone() },
             vec!["idle"],
         ),
-        // One without a transaction counts as begun in 1970, as in Kafka.
+        // As in Kafka, a producer without an open transaction counts as having started one in 1970.
         (ListTransactionsRequest { duration_filter: 3_600_000, ..all.clone() }, vec!["idle"]),
     ];
     for (request, expected) in cases {
