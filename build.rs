@@ -1,19 +1,20 @@
-//! Lists the scenarios and the pages of the book that are built into the program, so that a new one is a file and no more.
+//! Generates the lists of scenarios and book pages that are embedded in the binary, so that adding one only requires adding a file.
 
 use std::cmp::Ordering;
 use std::fmt::Write as _;
 use std::path::Path;
 use std::{env, fs};
 
-/// The folder of this package. Asked for at run time, because a target folder may be copied together with the built script.
+/// Returns this package's directory. The path is read at run time, because the target directory may be copied along with the
+/// compiled script.
 fn root() -> String {
-    let folder = env::var_os("CARGO_MANIFEST_DIR").expect("cargo names the folder");
-    folder.into_string().expect("a path in a Rust string has to be UTF-8")
+    let folder = env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR");
+    folder.into_string().expect("the package path must be valid UTF-8")
 }
 
-/// Where names alone would give another order than that in which people meet them. All others follow by name.
+/// Scenarios whose reading order differs from alphabetical order. All other scenarios follow, sorted by name.
 const FIRST: &[&str] = &[
-    // The first one with a number is meant by the number alone.
+    // When several lessons share a number, the number alone selects the lesson listed first.
     "08-three-controllers",
     "13-transfers",
     "21-three-regions",
@@ -47,51 +48,56 @@ fn main() {
     let mut out = String::new();
     list(
         &mut out,
-        "The lessons in the order of the course: the name of each file without its extension, and its text.",
+        "The lessons in course order. Each entry holds the file name without its extension and the file's text.",
         "LESSONS",
         "scenarios/lessons",
         "",
         by_chapter,
     );
-    list(&mut out, "Uses of Kafka, and its operation.", "USE_CASES", "scenarios/use-cases", "", by_place(FIRST));
-    list(&mut out, "Random faults under which every check must hold.", "CHAOS", "scenarios/chaos", "", by_place(FIRST));
+    list(&mut out, "Scenarios that show how Kafka is used and operated.", "USE_CASES", "scenarios/use-cases", "", by_place(FIRST));
+    list(&mut out, "Scenarios that inject random faults, under which every check must pass.", "CHAOS", "scenarios/chaos", "", by_place(FIRST));
     let doc =
-        "The museum: replication (r), producers (p), transactions (t), the controller (k), consumers and groups (c), storage (s).";
+        "The museum scenarios for replication (r), producers (p), transactions (t), the controller (k), consumers and \
+         groups (c), and storage (s).";
     list(&mut out, doc, "MUSEUM", "scenarios/museum", "", by_place(&exhibits));
-    list(&mut out, "Faults of Apache Kafka itself.", "FOUND", "scenarios/found", "found/", Ord::cmp);
-    let doc = "Scenarios that a page of the book runs by their paths, so that its commands work without the repository.";
+    list(&mut out, "Scenarios that reproduce bugs in Apache Kafka itself.", "FOUND", "scenarios/found", "found/", Ord::cmp);
+    let doc = "Scenarios that the book runs by path. They are embedded so that the book's commands work without the \
+     repository.";
     list(&mut out, doc, "BOOK", "book/scenarios", "book/scenarios/", Ord::cmp);
     write("stories.rs", &out);
 
     let root = root();
     let mut out = String::from(
-        "/// All pages in the order of the book: the path of each below `book/src` without its extension, and its Markdown.\n",
+        "/// All pages in book order. Each entry holds the path under `book/src` without its extension and the page's \
+         Markdown.\n",
     );
     let rows = pages.iter().map(|page| ((*page).to_owned(), format!("{root}/book/src/{page}.md")));
     table(&mut out, "PAGES", rows);
     println!("cargo::rerun-if-changed=book/src/pictures");
-    let files = fs::read_dir(Path::new(&root).join("book/src/pictures")).expect("the book has pictures");
+    let files = fs::read_dir(Path::new(&root).join("book/src/pictures")).expect("book/src/pictures should exist");
     let mut pictures: Vec<String> = files.filter_map(|file| file.ok()?.file_name().into_string().ok()).collect();
     pictures.sort();
-    out.push_str("/// The pictures of the book, as pages name them, and their SVG.\n");
+    out.push_str("/// The book's pictures. Each entry holds the path that pages use and the SVG source.\n");
     let rows = pictures.into_iter().map(|name| (format!("pictures/{name}"), format!("{root}/book/src/pictures/{name}")));
     table(&mut out, "PICTURES", rows);
     files_of_the_book(&mut out);
     write("pages.rs", &out);
 }
 
-/// From a list and not from their folders: running an example leaves files there, and each would build the library again.
+/// Embeds the files in `book/files.txt`. Scanning directories instead would trigger a rebuild whenever running an example left a
+/// new file behind.
 fn files_of_the_book(out: &mut String) {
     let root = root();
-    out.push_str("/// The files that commands of the book name: the path of each in the repository, and its bytes.\n");
+    out.push_str("/// The files that the book's commands refer to. Each entry holds the path in the repository and the file's \
+     bytes.\n");
     out.push_str("pub const FILES: &[(&str, &[u8])] = &[\n");
     for path in read("book/files.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
-        writeln!(out, "    ({path:?}, include_bytes!({:?})),", format!("{root}/{path}")).expect("a text takes all");
+        writeln!(out, "    ({path:?}, include_bytes!({:?})),", format!("{root}/{path}")).expect("writing to a String cannot fail");
     }
     out.push_str("];\n");
 }
 
-/// Lists the scenarios of a folder.
+/// Generates a table of the scenarios in a directory.
 fn list(out: &mut String, doc: &str, name: &str, folder: &str, prefix: &str, order: impl Fn(&String, &String) -> Ordering) {
     println!("cargo::rerun-if-changed={folder}");
     let root = root();
@@ -100,26 +106,26 @@ fn list(out: &mut String, doc: &str, name: &str, folder: &str, prefix: &str, ord
     let mut names: Vec<String> = names.filter_map(|name| Some(name.strip_suffix(".toml")?.to_owned())).collect();
     names.sort_by(order);
     let rows = names.into_iter().map(|name| (format!("{prefix}{name}"), format!("{root}/{folder}/{name}.toml")));
-    writeln!(out, "/// {doc}").expect("a text takes all");
+    writeln!(out, "/// {doc}").expect("writing to a String cannot fail");
     table(out, name, rows);
 }
 
-/// A constant with names and the texts of files.
+/// Generates a constant that maps names to file contents.
 fn table(out: &mut String, name: &str, rows: impl Iterator<Item = (String, String)>) {
-    writeln!(out, "pub const {name}: &[(&str, &str)] = &[").expect("a text takes all");
+    writeln!(out, "pub const {name}: &[(&str, &str)] = &[").expect("writing to a String cannot fail");
     for (name, file) in rows {
-        writeln!(out, "    ({name:?}, include_str!({file:?})),").expect("a text takes all");
+        writeln!(out, "    ({name:?}, include_str!({file:?})),").expect("writing to a String cannot fail");
     }
     out.push_str("];\n");
 }
 
-/// By the number of the chapter, and within a chapter as [`FIRST`] says.
+/// Orders lessons by chapter number, and within a chapter according to [`FIRST`].
 fn by_chapter(one: &String, other: &String) -> Ordering {
     let chapter = |name: &str| name.split('-').next().map(str::to_owned);
     chapter(one).cmp(&chapter(other)).then_with(|| by_place(FIRST)(one, other))
 }
 
-/// As listed; what is not listed follows by name.
+/// Orders names by their position in `listed`. Unlisted names follow alphabetically.
 fn by_place<'a>(listed: &'a [&str]) -> impl Fn(&String, &String) -> Ordering + 'a {
     let place = |name: &String| listed.iter().position(|known| known == name).unwrap_or(usize::MAX);
     move |one, other| place(one).cmp(&place(other)).then_with(|| one.cmp(other))
@@ -131,6 +137,6 @@ fn read(file: &str) -> String {
 }
 
 fn write(file: &str, text: &str) {
-    let folder = env::var_os("OUT_DIR").expect("cargo names the folder");
-    fs::write(Path::new(&folder).join(file), text).expect("cargo made the folder");
+    let folder = env::var_os("OUT_DIR").expect("cargo should set OUT_DIR");
+    fs::write(Path::new(&folder).join(file), text).expect("OUT_DIR should be writable");
 }

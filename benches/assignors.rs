@@ -1,9 +1,10 @@
-//! The time of an assignment of 10,000 partitions to 1,000 members, by each assignor, for a new group and after a tenth of the
-//! members has left. The goal is less than 200 ms. Run it with `cargo bench --bench assignors`.
+//! Measures how long each assignor takes to assign 10,000 partitions to 1,000 members, both for a new group and after 10% of the
+//! members have left. The target is less than 200 ms. Run the benchmark with `cargo bench --bench assignors`.
 //!
-//! On Linux this is the CPU time of the thread, which depends less on other work of the machine, elsewhere wall time.
+//! On Linux the benchmark measures the thread's CPU time, which is less sensitive to other load on the machine. Other platforms use
+//! wall-clock time.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the wall clock: that is its output")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark has to read the wall clock")]
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,7 +25,7 @@ const PARTITIONS: u32 = 100;
 const TIMES: u32 = 5;
 
 fn main() {
-    println!("{MEMBERS} members, {} partitions in {TOPICS} topics; the longest of {TIMES} plans", TOPICS * PARTITIONS);
+    println!("{MEMBERS} members, {} partitions in {TOPICS} topics; slowest of {TIMES} assignments", TOPICS * PARTITIONS);
     for strategy in [Strategy::Range, Strategy::RoundRobin, Strategy::Sticky, Strategy::CooperativeSticky] {
         classic(strategy);
     }
@@ -37,7 +38,7 @@ fn name(index: usize) -> Arc<String> {
     Arc::new(format!("member-{index:04}"))
 }
 
-/// The assignors of classic groups, which a member runs.
+/// Benchmarks a client-side assignor of the classic group protocol.
 fn classic(strategy: Strategy) {
     let topics: BTreeMap<String, u32> = (0..TOPICS).map(|topic| (format!("topic-{topic:03}"), PARTITIONS)).collect();
     let wanted: Vec<String> = topics.keys().cloned().collect();
@@ -54,10 +55,10 @@ fn classic(strategy: Strategy) {
     }
     members.truncate(MEMBERS - MEMBERS / 10);
     let changed = timed(|| assign(strategy, &members, &topics));
-    println!("classic  {:<20} new {fresh:>5} ms, a tenth gone {changed:>5} ms", format!("{strategy:?}"));
+    println!("classic  {:<20} new {fresh:>5} ms, after 10% leave {changed:>5} ms", format!("{strategy:?}"));
 }
 
-/// Those of KIP-848.
+/// Benchmarks a server-side assignor (KIP-848).
 fn of_the_coordinator(assignor: Assignor) {
     let topics: SortedMap<TopicId, u32> = (1..=TOPICS).map(|topic| (TopicId(topic), PARTITIONS)).collect();
     let wanted: Vec<TopicId> = topics.keys().copied().collect();
@@ -70,10 +71,10 @@ fn of_the_coordinator(assignor: Assignor) {
     }
     spec.members.truncate(MEMBERS - MEMBERS / 10);
     let changed = timed(|| assignor.assign(&spec));
-    println!("consumer {:<20} new {fresh:>5} ms, a tenth gone {changed:>5} ms", format!("{assignor:?}"));
+    println!("consumer {:<20} new {fresh:>5} ms, after 10% leave {changed:>5} ms", format!("{assignor:?}"));
 }
 
-/// The longest of several runs in ms.
+/// Returns the duration of the slowest of several runs, in milliseconds.
 fn timed<T>(plan: impl Fn() -> T) -> u128 {
     let once = || {
         let (began, on_core) = (Wall::now(), nanos_on_core());
@@ -84,7 +85,7 @@ fn timed<T>(plan: impl Fn() -> T) -> u128 {
     (0..TIMES).map(|_| once()).max().unwrap_or(0)
 }
 
-/// The CPU time of this thread.
+/// Returns this thread's CPU time in nanoseconds.
 fn nanos_on_core() -> Option<u128> {
     fs::read_to_string("/proc/thread-self/schedstat").ok()?.split_whitespace().next()?.parse().ok()
 }

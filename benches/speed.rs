@@ -1,10 +1,10 @@
-//! The measurements of the book: `cargo bench --bench speed`, or one of them with `-- storm`, `memory`, `clone`, `jumps` or
-//! `cost`. None of them fails when it is slow, since the times depend on the machine.
+//! Produces the performance figures in the book. Run all benchmarks with `cargo bench --bench speed`, or select one by appending
+//! `-- storm`, `memory`, `clone`, `jumps` or `cost`. A slow result never fails a benchmark, because timings depend on the machine.
 //!
-//! On Linux rates are per second of CPU time of the thread, which depends less on other work of the machine. Wall time is printed
-//! as well.
+//! On Linux, rates are per second of thread CPU time, which is less sensitive to other load on the machine. Wall-clock time is also
+//! printed.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark reads the wall clock: that is its output")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "a benchmark has to read the wall clock")]
 
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
@@ -27,26 +27,26 @@ use tribunal::trace::course::Course;
 use tribunal::trace::{Recorder, Trace};
 use tribunal::trial::Trial;
 
-/// The same allocator as in the program.
+/// The allocator that the `tribunal` binary also uses.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const STORM: &str = include_str!("../scenarios/chaos/storm.toml");
 const STORM_SEEDS: u64 = 40;
-/// A thousand records at once, and then one every 20 ms.
+/// A scenario that sends a burst of 1,000 records and then one record every 20 ms.
 const COST: &str = include_str!("../tests/data/cost.toml");
-/// The number of measurements.
+/// The number of repetitions in the `cost` benchmark.
 const COSTS: u64 = 100;
-/// The number of processes in the scenario storm.
+/// The number of processes in the `storm` scenario.
 const STORM_PROCESSES: u64 = 10;
 const CLONES: usize = 2_000;
 const JUMPS: usize = 400;
 const JUMPED_EVENTS: u32 = 100_000;
-/// The number of events between two saved worlds.
+/// The number of events between two simulator snapshots.
 const WORLD_EVERY: u32 = 5_000;
 const LONG_SEED: u64 = 1;
-/// The argument with which this program measures its own memory.
+/// The argument that makes this program measure its own memory usage.
 const MEMORY: &str = "--measure-memory";
 
 fn main() {
@@ -66,7 +66,7 @@ fn main() {
     }
 }
 
-/// Storm on one thread, with all checks and the hash, without the trace.
+/// Runs the `storm` scenario on one thread, with all checks and hashing enabled but without keeping the trace.
 fn storm() -> (u64, Elapsed) {
     let scenario = read(STORM);
     let clock = Clock::start();
@@ -77,13 +77,13 @@ fn storm() -> (u64, Elapsed) {
         turns += outcome.summary.turns;
     }
     let elapsed = clock.stop();
-    println!("storm, {STORM_SEEDS} seeds, one job, all checks and the hash on, trace not kept: {elapsed}");
+    println!("storm, {STORM_SEEDS} seeds, one job, all checks and hashing enabled, trace not kept: {elapsed}");
     println!("  events/s  {:>12}   (target 500,000)   {} events", grouped(elapsed.rate(events)), grouped(events));
     println!("  turns/s   {:>12}   (target 150,000)   {} turns", grouped(elapsed.rate(turns)), grouped(turns));
     (turns, elapsed)
 }
 
-/// The cost of an empty simulation: a heap of deliveries with random latencies.
+/// Measures a baseline simulation that consists only of a heap of deliveries with random latencies.
 fn bare_loop(deliveries: u64, storm: &Elapsed) {
     let Odds::Range { low, high, .. } = read(STORM).network.latency else { return };
     let mut luck = ChaCha8Rng::seed_from_u64(0);
@@ -99,18 +99,18 @@ fn bare_loop(deliveries: u64, storm: &Elapsed) {
     }
     black_box(&heap);
     let elapsed = clock.stop();
-    println!("a bare heap with ChaCha8, as many deliveries: {elapsed}");
+    println!("baseline (a heap and ChaCha8, same number of deliveries): {elapsed}");
     println!("  turns/s   {:>12}", grouped(elapsed.rate(deliveries)));
     println!("  storm takes {} times as long", storm.micros() / elapsed.micros().max(1));
 }
 
-/// A million events with the trace, in a separate process.
+/// Measures the memory usage of a run with one million traced events, in a separate process.
 fn memory() {
-    println!("memory of a run of 1,000,000 events, trace kept, all checks on:");
+    println!("memory usage of a run with 1,000,000 events, trace kept, all checks enabled:");
     let report = std::env::current_exe().and_then(|program| Command::new(program).arg(MEMORY).output());
     match report {
         Ok(output) => print!("{}", String::from_utf8_lossy(&output.stdout)),
-        Err(error) => println!("  could not be started: {error}"),
+        Err(error) => println!("  could not start the child process: {error}"),
     }
 }
 
@@ -125,7 +125,7 @@ fn keep_a_long_trace() {
     }
 }
 
-/// 20 brokers and 2,000 partitions with three replicas each, after ten seconds.
+/// Measures the time to clone a simulation with 20 brokers and 2,000 partitions (three replicas each) after ten simulated seconds.
 fn clone_of_a_large_world() {
     let mut text =
         "name = \"large\"\nkind = \"story\"\nstory = \"Many partitions.\"\nseed = 1\nduration = \"30s\"\nprofile = \"fast\"\n\
@@ -150,11 +150,11 @@ fn clone_of_a_large_world() {
         nanos.push(u64::try_from(begun.elapsed().as_nanos()).unwrap_or(u64::MAX));
         drop(clone);
     }
-    println!("clone of a world of 20 brokers, 10 s old, in which {} partitions have a leader:", grouped(led.len() as u64));
+    println!("cloning a simulation with 20 brokers after 10 s, when {} partitions have a leader:", grouped(led.len() as u64));
     println!("  µs        {}   (target 50)", Spread::of(nanos, 1_000));
 }
 
-/// Jumps to random steps of a long run: the view of the cluster, as the screen needs it, and the world itself.
+/// Measures jumps to random steps of a long run, restoring both the terminal UI's view of the cluster and the full simulator state.
 fn jumps() {
     let trace = long_storm(JUMPED_EVENTS);
     let begun = Wall::now();
@@ -172,15 +172,15 @@ fn jumps() {
         black_box(world_at(&worlds, step));
         to_worlds.push(u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX));
     }
-    println!("jump to a random step of a run of {} events:", grouped(trace.events.len() as u64));
-    println!("  picture µs  {}   (target 50,000; checkpoints made once in {} ms)", Spread::of(to_pictures, 1), walk.as_millis());
-    println!("  world µs    {}   (the same, from {} kept worlds)", Spread::of(to_worlds, 1), worlds.len());
+    println!("jumping to a random step in a run with {} events:", grouped(trace.events.len() as u64));
+    println!("  view µs     {}   (target 50,000; checkpoints built once in {} ms)", Spread::of(to_pictures, 1), walk.as_millis());
+    println!("  state µs    {}   (same target; restored from {} snapshots)", Spread::of(to_worlds, 1), worlds.len());
 }
 
-/// The same ten seconds with little and with much data in the log: 500 records are sent, replicated, acknowledged and read. The two
-/// alternate, and their times are summed, since CPU time has a resolution of milliseconds.
+/// Measures the same ten seconds with a small log and with a large log, while 500 records are sent, replicated, acknowledged and
+/// consumed. The two cases alternate and their times are summed, because CPU time only has millisecond resolution.
 fn cost_of_data() {
-    println!("a record sent with acks=all to three replicas and read, the trace not kept, no checks:");
+    println!("one record produced with acks=all to three replicas and consumed, trace not kept, no checks:");
     let mut measured = [1_000_u64, 1_000_000].map(|records| {
         let until = format!("\"{}us\"", 1_000_000 + records * 20);
         let mut session = Session::new(&read(&COST.replace("\"1020000us\"", &until)), &RunOptions::of(1));
@@ -201,10 +201,10 @@ fn cost_of_data() {
         println!("  ns        {:>9}   after {} records", grouped(micros * 1_000 / (500 * COSTS)), grouped(*records));
     }
     let [(_, _, few), (_, _, many)] = measured;
-    println!("  the second takes {} % of the first   (target: 120 at most)", many * 100 / few.max(1));
+    println!("  the large log takes {}% of the small log's time   (target: at most 120%)", many * 100 / few.max(1));
 }
 
-/// The worlds of a run at regular steps.
+/// Returns snapshots of a run, taken at regular intervals.
 fn worlds_along(events: u32) -> Vec<Session> {
     let mut session = Session::new(&drawn_out_storm(events), &RunOptions::of(LONG_SEED));
     let mut worlds = vec![session.clone()];
@@ -215,7 +215,7 @@ fn worlds_along(events: u32) -> Vec<Session> {
     worlds
 }
 
-/// The world at the end of a step's turn.
+/// Returns the simulator state at the end of the turn that contains `step`.
 fn world_at(worlds: &[Session], step: Step) -> Option<Session> {
     let earlier = worlds.partition_point(|session| session.world().next_step() <= step);
     let mut session = worlds.get(earlier.checked_sub(1)?)?.clone();
@@ -228,7 +228,7 @@ fn random_step(luck: &mut ChaCha8Rng, trace: &Trace) -> Step {
     Step(u32::try_from(luck.next_u64() % events).unwrap_or(u32::MAX))
 }
 
-/// The first events of a long storm, with the trace and all checks.
+/// Returns the first `events` events of an extended `storm` run, with all checks enabled.
 fn long_storm(events: u32) -> Trace {
     let scenario = drawn_out_storm(events);
     let mut recorder = Recorder::new(true);
@@ -242,9 +242,9 @@ fn long_storm(events: u32) -> Trace {
     recorder.into_trace()
 }
 
-/// Storm with its load and its faults extended until it has enough events.
+/// Returns the `storm` scenario with its load and faults extended to produce at least `events` events.
 fn drawn_out_storm(events: u32) -> Scenario {
-    // A minute of storm has more than 40,000.
+    // One minute of `storm` produces more than 40,000 events.
     let more = (events / 40_000) * 60;
     let drawn_out = |seconds: u32| (format!("\"{seconds}s\""), format!("\"{}s\"", seconds + more));
     let text = [60, 40, 42].map(drawn_out).iter().fold(STORM.to_owned(), |text, (old, new)| text.replace(old, new));
@@ -252,10 +252,10 @@ fn drawn_out_storm(events: u32) -> Scenario {
 }
 
 fn read(text: &str) -> Scenario {
-    Scenario::read(text, "benchmark").expect("the benchmark's scenarios are well formed")
+    Scenario::read(text, "benchmark").expect("the benchmark scenarios should be valid")
 }
 
-/// A line of `/proc/self/status`.
+/// Reads a value in kilobytes from `/proc/self/status`.
 fn status_kilobytes(name: &str) -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix(name))?;
@@ -284,7 +284,7 @@ impl Clock {
     }
 }
 
-/// The CPU time of this thread.
+/// Returns this thread's CPU time in nanoseconds.
 fn nanos_on_core() -> Option<u64> {
     fs::read_to_string("/proc/thread-self/schedstat").ok()?.split_whitespace().next()?.parse().ok()
 }
@@ -302,13 +302,13 @@ impl Elapsed {
 impl std::fmt::Display for Elapsed {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.on_core {
-            Some(on_core) => write!(f, "{on_core} on a core, {} by the wall", self.wall),
-            None => write!(f, "{} by the wall", self.wall),
+            Some(on_core) => write!(f, "{on_core} CPU time, {} wall time", self.wall),
+            None => write!(f, "{} wall time", self.wall),
         }
     }
 }
 
-/// Percentiles of many measurements.
+/// The median, 99th percentile and maximum of a set of measurements.
 struct Spread {
     median: u64,
     ninety_ninth: u64,
@@ -325,7 +325,7 @@ impl Spread {
 
 impl std::fmt::Display for Spread {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "median {}, 99 % below {}, greatest {}", self.median, self.ninety_ninth, self.greatest)
+        write!(f, "median {}, p99 {}, max {}", self.median, self.ninety_ninth, self.greatest)
     }
 }
 

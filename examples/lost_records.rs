@@ -1,7 +1,7 @@
-//! Finds a seed with which an acknowledged record is lost, and shows how.
+//! Finds a seed that loses an acknowledged record, and shows how the loss happens.
 //!
-//! With `acks=1` only the leader acknowledges a record. If it crashes before a follower has fetched the record, the record is lost.
-//! Whether that happens depends on the seed, so the program tries a hundred.
+//! With `acks=1`, the leader acknowledges a record without waiting for its followers. If the leader crashes before a follower has
+//! fetched the record, the record is lost. The timing depends on the seed, so the program tries 100 seeds.
 //!
 //! ```sh
 //! cargo run --example lost_records
@@ -15,32 +15,33 @@ use tribunal::{Duration, Mistake, Scenario};
 fn main() -> Result<(), Box<dyn Error>> {
     let scenario = orders("1")?;
     let batch = tribunal::run_seeds(&scenario, 0..100);
-    println!("acks=1: an acknowledged record is lost under {} of {} seeds", batch.failed, batch.seeds);
+    println!("acks=1: {} of {} seeds lose an acknowledged record", batch.failed, batch.seeds);
 
     if let Some(failure) = batch.failures.first() {
-        // A batch keeps no events. The same seed gives the same run, this time with them.
+        // A batch does not keep events. Rerunning the same seed reproduces the run, this time with its events.
         let outcome = tribunal::run(&scenario, failure.seed);
-        let check = outcome.check(failure.check).ok_or("the batch names a check")?;
+        let check = outcome.check(failure.check).ok_or("the batch reported an unknown check")?;
         println!("\n{}", outcome.verdict(check));
-        // The commands in the verdict read this file; `tribunal watch` shows the same run step by step.
+        // The commands in the verdict refer to this file, and `tribunal watch` replays the run step by step.
         let file = std::env::temp_dir().join("orders.toml");
         fs::write(&file, &scenario.text)?;
-        println!("The scenario is in {}.\n", file.display());
+        println!("The scenario was saved to {}.\n", file.display());
     }
 
     let batch = tribunal::run_seeds(&orders("all")?, 0..100);
-    println!("acks=all: an acknowledged record is lost under {} of {} seeds", batch.failed, batch.seeds);
+    println!("acks=all: {} of {} seeds lose an acknowledged record", batch.failed, batch.seeds);
     Ok(())
 }
 
-/// Three brokers and a producer; the leader crashes while it sends. Errors: a mistake in the scenario, such as `acks=2`.
+/// Builds a scenario with three brokers in which the leader crashes while a producer is sending. Returns an error if the scenario
+/// is invalid, for example with `acks=2`.
 fn orders(acks: &str) -> Result<Scenario, Mistake> {
     Scenario::builder("orders")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
         .producer("p1", "orders", |producer| producer.config("acks", acks).records_per_second(200))
         .fault(|fault| fault.at(Duration::from_secs(2)).crash("leader(orders-0)").restart_after(Duration::from_secs(1)))
-        // Kafka promises durability only for `acks=all`. With this line a loss with `acks=1` is a failure as well.
+        // Kafka only guarantees durability with `acks=all`. This line makes a loss with `acks=1` count as a failure too.
         .must_hold("any-ack-durable")
         .build()
 }

@@ -1,7 +1,7 @@
-//! Tests a property of an application with proptest: no order is billed twice, whenever the billing service crashes.
+//! Uses proptest to test an application property: no order is billed twice, no matter when the billing service crashes.
 //!
-//! The service commits either before or after it processes the records of a poll. proptest draws the time of the crash and the seed
-//! of the run, and simplifies a case that fails.
+//! The service commits either before or after it processes each poll's records. proptest generates the crash time and the run's
+//! seed, and shrinks any failing case.
 //!
 //! ```sh
 //! cargo run --example own_check
@@ -16,25 +16,25 @@ use tribunal::{ClientFact, Duration, Fact, Mistake, Scenario, Status};
 fn main() {
     for commit in ["before", "after"] {
         let mut runner = TestRunner::new(Config { cases: 50, failure_persistence: None, ..Config::default() });
-        // In a test, `proptest! { #[test] fn … }` does the same.
+        // In a test, you would write `proptest! { #[test] fn … }` instead.
         let result = runner.run(&(1_000..4_000_u64, 0..1_000_u64), |(crash_ms, seed)| bills_once(commit, crash_ms, seed));
         match result {
             Ok(()) => println!("commit = {commit:?}: no order is billed twice"),
             Err(TestError::Fail(reason, (crash_ms, seed))) => {
-                println!("commit = {commit:?}: a crash at {crash_ms}ms under seed {seed} breaks it\n{reason}");
+                println!("commit = {commit:?}: the property fails with a crash at {crash_ms}ms and seed {seed}\n{reason}");
             }
             Err(TestError::Abort(reason)) => println!("commit = {commit:?}: {reason}"),
         }
     }
 }
 
-/// One case of the property.
+/// Checks the property for one crash time and seed.
 fn bills_once(commit: &str, crash_ms: u64, seed: u64) -> Result<(), TestCaseError> {
     let outcome = tribunal::run(&billing(commit, crash_ms)?, seed);
     let mut billed = BTreeSet::new();
     let result = outcome.check_events("billed-once", |event| match &event.fact {
         Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) if !billed.insert((*partition, *offset)) => {
-            Err(format!("order {offset} is billed twice"))
+            Err(format!("order {offset} was billed twice"))
         }
         _ => Ok(()),
     });
@@ -43,7 +43,8 @@ fn bills_once(commit: &str, crash_ms: u64, seed: u64) -> Result<(), TestCaseErro
     Ok(())
 }
 
-/// A shop sends orders, and a service in the group `billing` processes them. Errors: a mistake in the scenario.
+/// Builds a scenario in which a shop sends orders and a service in the `billing` group processes them. Returns an error if the
+/// scenario is invalid.
 fn billing(commit: &str, crash_ms: u64) -> Result<Scenario, Mistake> {
     Scenario::builder("billing")
         .duration(Duration::from_secs(8))

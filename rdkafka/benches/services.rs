@@ -1,4 +1,5 @@
-//! What a service costs: a thousand runs of 30 s with one that writes 20 records a second, beside runs of a declared producer.
+//! Measures the overhead of a service. The benchmark compares 1,000 runs of 30 s in which a service writes 20 records per second
+//! with the same runs using a producer declared in the scenario.
 //!
 //! `cargo bench -p tribunal-rdkafka --no-default-features --features simulation`
 
@@ -21,7 +22,7 @@ const CLUSTER: &str =
 const DECLARED: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nload = { rate = 20, keys = 64 }\n";
 
 async fn shop() {
-    let producer: FutureProducer = ClientConfig::new().set("enable.idempotence", "true").create().expect("it is right");
+    let producer: FutureProducer = ClientConfig::new().set("enable.idempotence", "true").create().expect("the configuration is valid");
     for number in 0..600 {
         let key = format!("order {number}");
         drop(producer.send_result(FutureRecord::to("orders").key(&key).payload("one book")));
@@ -31,13 +32,13 @@ async fn shop() {
 
 fn main() {
     let seeds = 0..1_000;
-    let scenario = Scenario::read(CLUSTER, "speed.toml").expect("it is right");
+    let scenario = Scenario::read(CLUSTER, "speed.toml").expect("the scenario is valid");
     let begin = Instant::now();
     let batch = service("shop", |_| shop()).count("orders", 600).run_seeds(&scenario, seeds.clone());
     let with_service = begin.elapsed();
     assert_eq!(batch.failures, []);
 
-    let declared = Scenario::read(&format!("{CLUSTER}{DECLARED}"), "speed.toml").expect("it is right");
+    let declared = Scenario::read(&format!("{CLUSTER}{DECLARED}"), "speed.toml").expect("the scenario is valid");
     let begin = Instant::now();
     let known = run_seeds(&declared, seeds);
     let without = begin.elapsed();

@@ -1,4 +1,4 @@
-//! Changes to topics, groups and configurations.
+//! The admin client, which manages topics, groups and configurations.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,37 +18,37 @@ use crate::error::{KafkaError, KafkaResult, RDKafkaErrorCode};
 use crate::topic_partition_list::{Offset, TopicPartitionList};
 use crate::util::Timeout;
 
-/// The result for one topic.
+/// The result of an operation on one topic.
 pub type TopicResult = Result<String, (String, RDKafkaErrorCode)>;
-/// The result for one group.
+/// The result of an operation on one group.
 pub type GroupResult = Result<String, (String, RDKafkaErrorCode)>;
-/// The configuration of one resource.
+/// The result of describing one resource's configuration.
 pub type ConfigResourceResult = Result<ConfigResource, RDKafkaErrorCode>;
-/// The result of a change for one resource.
+/// The result of changing one resource's configuration.
 pub type AlterConfigsResult = Result<OwnedResourceSpecifier, (OwnedResourceSpecifier, RDKafkaErrorCode)>;
-/// The brokers of each partition, the preferred leader first.
+/// The replicas of each partition, with the preferred leader listed first.
 pub type PartitionAssignment<'a> = &'a [&'a [i32]];
 
-/// How long an operation may take.
+/// The timeouts for an admin operation.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AdminOptions {
     operation_timeout: Option<Timeout>,
 }
 
 impl AdminOptions {
-    /// As configured.
+    /// Creates options with the default timeouts.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// How long the client waits for a broker. Not simulated on its own.
+    /// Sets how long the client waits for a broker's response. The simulation ignores this timeout.
     #[must_use]
     pub fn request_timeout<T: Into<Timeout>>(self, _: Option<T>) -> Self {
         self
     }
 
-    /// How long the controller may take.
+    /// Sets how long the controller may take to complete the operation.
     #[must_use]
     pub fn operation_timeout<T: Into<Timeout>>(self, timeout: Option<T>) -> Self {
         Self { operation_timeout: timeout.map(Into::into) }
@@ -60,36 +60,36 @@ impl AdminOptions {
     }
 }
 
-/// How many brokers have each partition, or which.
+/// A new topic's replication factor or explicit replica assignment.
 #[derive(Clone, Copy, Debug)]
 pub enum TopicReplication<'a> {
-    /// So many; -1 is the broker's default.
+    /// A replication factor, where -1 selects the broker's default.
     Fixed(i32),
-    /// These.
+    /// An explicit list of replicas for each partition.
     Variable(PartitionAssignment<'a>),
 }
 
-/// A topic to be created.
+/// The specification of a topic to create.
 #[derive(Clone, Debug)]
 pub struct NewTopic<'a> {
-    /// Its name.
+    /// The topic name.
     pub name: &'a str,
-    /// How many partitions it has.
+    /// The number of partitions.
     pub num_partitions: i32,
-    /// Who has them.
+    /// The replication factor or replica assignment.
     pub replication: TopicReplication<'a>,
-    /// Its configuration.
+    /// The topic-level configuration overrides.
     pub config: Vec<(&'a str, &'a str)>,
 }
 
 impl<'a> NewTopic<'a> {
-    /// A topic with the broker's configuration.
+    /// Creates a topic specification that uses the broker's default configuration.
     #[must_use]
     pub fn new(name: &'a str, num_partitions: i32, replication: TopicReplication<'a>) -> Self {
         Self { name, num_partitions, replication, config: Vec::new() }
     }
 
-    /// Sets a key of its configuration.
+    /// Sets a topic-level configuration key.
     #[must_use]
     pub fn set(mut self, key: &'a str, value: &'a str) -> Self {
         self.config.push((key, value));
@@ -116,43 +116,43 @@ fn assigned(brokers: PartitionAssignment<'_>) -> Vec<Vec<BrokerId>> {
     brokers.iter().map(ids).collect()
 }
 
-/// Partitions to be added to a topic.
+/// The specification of partitions to add to a topic.
 #[derive(Clone, Debug)]
 pub struct NewPartitions<'a> {
-    /// The topic.
+    /// The topic name.
     pub topic_name: &'a str,
-    /// How many it will have.
+    /// The total number of partitions after the change.
     pub new_partition_count: usize,
-    /// Who has the new ones.
+    /// The replicas of each new partition.
     pub assignment: Option<PartitionAssignment<'a>>,
 }
 
 impl<'a> NewPartitions<'a> {
-    /// The controller chooses the brokers.
+    /// Creates a specification that lets the controller assign the replicas.
     #[must_use]
     pub fn new(topic_name: &'a str, new_partition_count: usize) -> Self {
         Self { topic_name, new_partition_count, assignment: None }
     }
 
-    /// Names the brokers.
+    /// Assigns the replicas of the new partitions explicitly.
     #[must_use]
     pub fn assign(self, assignment: PartitionAssignment<'a>) -> Self {
         Self { assignment: Some(assignment), ..self }
     }
 }
 
-/// Whose configuration is meant.
+/// Identifies the resource that a configuration belongs to.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum ResourceSpecifier<'a> {
     Topic(&'a str),
     Group(&'a str),
     Broker(i32),
 }
 
-/// The same in an answer.
+/// An owned [`ResourceSpecifier`], as returned in results.
 #[derive(Clone, Debug, Eq, PartialEq)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum OwnedResourceSpecifier {
     Topic(String),
     Group(String),
@@ -177,9 +177,9 @@ impl ResourceSpecifier<'_> {
     }
 }
 
-/// Where a value comes from.
+/// The source of a configuration value.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub enum ConfigSource {
     Unknown,
     DynamicTopic,
@@ -189,9 +189,9 @@ pub enum ConfigSource {
     Default,
 }
 
-/// A key of a configuration.
+/// A configuration key with its value.
 #[derive(Clone, Debug, Eq, PartialEq)]
-#[allow(missing_docs, reason = "the names say it")]
+#[allow(missing_docs, reason = "the names are self-explanatory")]
 pub struct ConfigEntry {
     pub name: String,
     pub value: Option<String>,
@@ -201,46 +201,46 @@ pub struct ConfigEntry {
     pub is_sensitive: bool,
 }
 
-/// A configuration.
+/// The configuration of one resource.
 #[derive(Clone, Debug)]
 pub struct ConfigResource {
-    /// Whose it is.
+    /// The resource that the configuration belongs to.
     pub specifier: OwnedResourceSpecifier,
-    /// Its keys.
+    /// The configuration entries.
     pub entries: Vec<ConfigEntry>,
 }
 
 impl ConfigResource {
-    /// The keys by name.
+    /// Returns the entries indexed by name.
     #[must_use]
     pub fn entry_map(&self) -> HashMap<&str, &ConfigEntry> {
         self.entries.iter().map(|entry| (entry.name.as_str(), entry)).collect()
     }
 
-    /// One key.
+    /// Returns the entry with the given name.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&ConfigEntry> {
         self.entries.iter().find(|entry| entry.name == name)
     }
 }
 
-/// A change of a configuration. Keys that it does not name stay as they are.
+/// A configuration change. Keys that are not listed keep their current values.
 #[derive(Clone, Debug)]
 pub struct AlterConfig<'a> {
-    /// Whose it is.
+    /// The resource to change.
     pub specifier: ResourceSpecifier<'a>,
-    /// The new values.
+    /// The new values, by key.
     pub entries: HashMap<&'a str, &'a str>,
 }
 
 impl<'a> AlterConfig<'a> {
-    /// No change.
+    /// Creates an empty change for a resource.
     #[must_use]
     pub fn new(specifier: ResourceSpecifier<'a>) -> Self {
         Self { specifier, entries: HashMap::new() }
     }
 
-    /// Sets a key.
+    /// Sets a key to a new value.
     #[must_use]
     pub fn set(mut self, key: &'a str, value: &'a str) -> Self {
         self.entries.insert(key, value);
@@ -248,7 +248,7 @@ impl<'a> AlterConfig<'a> {
     }
 }
 
-/// A client that changes the cluster.
+/// A client for administering the cluster.
 #[derive(Debug)]
 pub struct AdminClient<C: ClientContext> {
     client: Client<C>,
@@ -267,15 +267,15 @@ impl<C: ClientContext> FromClientConfigAndContext<C> for AdminClient<C> {
     }
 }
 
-#[allow(clippy::missing_errors_doc, reason = "no broker has answered in time")]
+#[allow(clippy::missing_errors_doc, reason = "every method fails if no broker responds in time")]
 impl<C: ClientContext> AdminClient<C> {
-    /// The common part.
+    /// Returns the underlying client.
     #[must_use]
     pub fn inner(&self) -> &Client<C> {
         &self.client
     }
 
-    /// Carries out a command. Returns its responses, also when a part of it has failed.
+    /// Executes an admin command and returns its responses, even if part of the command failed.
     fn order(&self, command: Command) -> impl Future<Output = KafkaResult<Vec<Response>>> + Send + use<C> {
         let reply = self.client.kafka.call(ClientCall::Administer(Box::new(command)));
         async move {
@@ -284,7 +284,7 @@ impl<C: ClientContext> AdminClient<C> {
                     Err(KafkaError::AdminOp(RDKafkaErrorCode::of(code)))
                 }
                 ClientReply::Answered(_, responses) => Ok(responses),
-                other => unreachable!("an admin answered with {other:?}"),
+                other => unreachable!("unexpected reply to an admin command: {other:?}"),
             }
         }
     }
@@ -300,7 +300,7 @@ impl<C: ClientContext> AdminClient<C> {
         let created = self.order(Command::CreateTopics(CreateTopicsRequest { topics, timeout: opts.simulated() }));
         async move {
             let mut errors = Vec::new();
-            // A topic that was refused for the time being is in several of them.
+            // A topic that failed with a retriable error appears in several responses.
             for response in created.await? {
                 let Response::CreateTopics(response) = response else { continue };
                 errors.extend(response.topics.into_iter().map(|topic| (topic.name, topic.result.err())));
@@ -372,7 +372,7 @@ impl<C: ClientContext> AdminClient<C> {
         }
     }
 
-    /// Deletes the records before these offsets. Returns the new beginnings.
+    /// Deletes the records before the given offsets, and returns the new log start offsets.
     pub fn delete_records(
         &self,
         offsets: &TopicPartitionList,
@@ -400,7 +400,7 @@ impl<C: ClientContext> AdminClient<C> {
         }
     }
 
-    /// The configurations of topics, groups or brokers.
+    /// Returns the configurations of topics, groups or brokers.
     pub fn describe_configs<'a, I: IntoIterator<Item = &'a ResourceSpecifier<'a>>>(
         &self,
         configs: I,
@@ -425,7 +425,7 @@ impl<C: ClientContext> AdminClient<C> {
         }
     }
 
-    /// Changes configurations.
+    /// Changes the configurations of topics, groups or brokers.
     pub fn alter_configs<'a, I: IntoIterator<Item = &'a AlterConfig<'a>>>(
         &self,
         configs: I,
@@ -457,7 +457,7 @@ impl<C: ClientContext> AdminClient<C> {
     }
 }
 
-/// The last result for each name.
+/// Returns the most recent result for each name.
 fn results(names: Vec<String>, errors: &[(String, Option<tribunal::error::ErrorCode>)]) -> Vec<TopicResult> {
     let result = |name: String| match errors.iter().rfind(|(other, _)| *other == name) {
         Some((_, Some(code))) => Err((name, RDKafkaErrorCode::of(*code))),

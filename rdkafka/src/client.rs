@@ -1,4 +1,4 @@
-//! What all clients have in common: their context, and questions about the cluster.
+//! Functionality that all clients share, such as the client context and metadata queries.
 
 use std::sync::{Arc, OnceLock};
 
@@ -14,43 +14,44 @@ use crate::groups::GroupList;
 use crate::metadata::Metadata;
 use crate::util::Timeout;
 
-/// Callbacks of a client.
+/// The callbacks that all clients support.
 pub trait ClientContext: Send + Sync {
-    /// It has logged something. A simulated client never does.
+    /// Called when the client logs a message. A simulated client never logs.
     fn log(&self, level: RDKafkaLogLevel, fac: &str, log_message: &str) {
         let _ = (level, fac, log_message);
     }
 
-    /// It has an error that no call returns.
+    /// Called when the client encounters an error that no method call returns.
     fn error(&self, error: KafkaError, reason: &str) {
         let _ = (error, reason);
     }
 }
 
-/// A context without callbacks.
+/// A context whose callbacks do nothing.
 #[derive(Clone, Debug, Default)]
 pub struct DefaultClientContext;
 
 impl ClientContext for DefaultClientContext {}
 
-/// The common part of a client.
+/// The low-level client that producers, consumers and admin clients are built on.
 #[derive(Debug)]
 pub struct Client<C: ClientContext = DefaultClientContext> {
     context: Arc<C>,
     client_id: String,
     pub(crate) kafka: KafkaClient,
-    /// Asks the cluster, when that is needed for the first time.
+    /// The admin client for cluster queries, which is created on first use.
     admin: OnceLock<KafkaClient>,
 }
 
-/// A client outside of a service has no cluster.
+/// Returns the error for creating a client outside a simulated service, where no cluster exists.
 pub(crate) fn no_service() -> KafkaError {
     let why =
-        "there is no simulated service here: run this function with `tribunal::service`, or build without the feature `simulation`";
+        "there is no simulated service here: run this function with `tribunal::service`, or build without the \
+         `simulation` feature";
     KafkaError::ClientCreation(why.to_owned())
 }
 
-/// A partition as librdkafka numbers it.
+/// Converts a partition index to librdkafka's representation.
 pub(crate) fn index(partition: PartitionIndex) -> i32 {
     i32::try_from(partition.0).unwrap_or(i32::MAX)
 }
@@ -65,13 +66,13 @@ impl<C: ClientContext> Client<C> {
         Ok(Self { context: Arc::new(context), client_id: config.client_id().to_owned(), kafka, admin: OnceLock::new() })
     }
 
-    /// Its context.
+    /// Returns the client's context.
     #[must_use]
     pub fn context(&self) -> &Arc<C> {
         &self.context
     }
 
-    /// Asks the cluster something, and waits for the answer.
+    /// Sends an admin command to the cluster and waits for the responses.
     pub(crate) fn ask(&self, command: Command, timeout: Timeout) -> Result<Vec<Response>, RDKafkaErrorCode> {
         let admin = self.admin.get_or_init(|| KafkaClient::admin(&self.client_id).unwrap_or_else(|| self.kafka.clone()));
         let mut reply = admin.call(ClientCall::Administer(Box::new(command)));
@@ -82,25 +83,25 @@ impl<C: ClientContext> Client<C> {
         }
     }
 
-    /// The brokers, and one topic or all.
+    /// Fetches metadata for the brokers and for one topic, or for all topics if `topic` is `None`.
     ///
     /// # Errors
-    /// No broker has answered in time.
+    /// Returns an error if no broker responds in time.
     pub fn fetch_metadata<T: Into<Timeout>>(&self, topic: Option<&str>, timeout: T) -> KafkaResult<Metadata> {
         let topics = topic.map(str::to_owned).into_iter().collect();
         let request = MetadataRequest { topics, all: topic.is_none(), may_create: false };
         match self.ask(Command::Ask(Request::Metadata(request)), timeout.into()) {
-            // A topic that is not there is an error of that topic.
+            // An unknown topic is reported as a topic-level error.
             Ok(responses) => Metadata::of(&responses).ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::Fail)),
             Err(RDKafkaErrorCode::UnknownTopicOrPartition) => Ok(Metadata::without(topic.unwrap_or_default())),
             Err(code) => Err(KafkaError::MetadataFetch(code)),
         }
     }
 
-    /// The first and the next offset of a partition.
+    /// Returns a partition's low and high watermarks.
     ///
     /// # Errors
-    /// The partition is not there, or no broker has answered in time.
+    /// Returns an error if the partition does not exist or no broker responds in time.
     pub fn fetch_watermarks<T: Into<Timeout>>(&self, topic: &str, partition: i32, timeout: T) -> KafkaResult<(i64, i64)> {
         let listed = self.list_offsets(topic, None, timeout.into()).map_err(KafkaError::MetadataFetch)?;
         let find = |spec: OffsetSpec| {
@@ -110,7 +111,7 @@ impl<C: ClientContext> Client<C> {
         ends.ok_or(KafkaError::MetadataFetch(RDKafkaErrorCode::UnknownPartition))
     }
 
-    /// For each partition of a topic the offsets that were looked up.
+    /// Looks up the earliest and latest offsets of each partition of a topic, and optionally the offset for a timestamp.
     pub(crate) fn list_offsets(
         &self,
         topic: &str,
@@ -119,7 +120,7 @@ impl<C: ClientContext> Client<C> {
     ) -> Result<Vec<(OffsetSpec, i32, Option<i64>)>, RDKafkaErrorCode> {
         let since = since.map(tribunal::time::Timestamp);
         let responses = self.ask(Command::Group(GroupOrder::ListOffsets(topic.to_owned(), since)), timeout)?;
-        // The operation asks for one kind after the other, of one leader after the other.
+        // The admin operation requests one kind of offset at a time, from one leader at a time.
         let mut seen: Vec<i32> = Vec::new();
         let mut kinds =
             [Some(OffsetSpec::Earliest), Some(OffsetSpec::Latest), since.map(OffsetSpec::Timestamp)].into_iter().flatten();
@@ -140,15 +141,15 @@ impl<C: ClientContext> Client<C> {
         Ok(listed)
     }
 
-    /// The id of the cluster.
+    /// Returns the cluster ID.
     pub fn fetch_cluster_id<T: Into<Timeout>>(&self, _: T) -> Option<String> {
         Some("tribunal".to_owned())
     }
 
-    /// One group, or all.
+    /// Describes one consumer group, or all groups if `group` is `None`.
     ///
     /// # Errors
-    /// No broker has answered in time.
+    /// Returns an error if no broker responds in time.
     pub fn fetch_group_list<T: Into<Timeout>>(&self, group: Option<&str>, timeout: T) -> KafkaResult<GroupList> {
         let timeout = timeout.into();
         let ask = |order| self.ask(Command::Group(order), timeout).map_err(KafkaError::GroupListFetch);
@@ -163,7 +164,7 @@ impl<C: ClientContext> Client<C> {
         Ok(all)
     }
 
-    /// An error after which the client cannot be used.
+    /// Returns the fatal error that made the client unusable, if any.
     #[must_use]
     pub fn fatal_error(&self) -> Option<(RDKafkaErrorCode, String)> {
         None

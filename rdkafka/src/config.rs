@@ -1,4 +1,4 @@
-//! Configurations, with librdkafka's names and defaults.
+//! Client configuration, using librdkafka's key names and defaults.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +8,9 @@ use crate::client::ClientContext;
 use crate::error::{KafkaError, KafkaResult, RDKafkaConfRes};
 use crate::keys::KEYS;
 
-/// How much a client logs. A simulated one logs nothing: what it does is in the trace.
+/// A client's log level. A simulated client logs nothing, because the trace records its activity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "syslog's levels")]
+#[allow(missing_docs, reason = "these are the standard syslog levels")]
 pub enum RDKafkaLogLevel {
     Emerg = 0,
     Alert = 1,
@@ -26,7 +26,7 @@ pub enum RDKafkaLogLevel {
 #[derive(Clone, Debug)]
 pub struct ClientConfig {
     keys: BTreeMap<String, String>,
-    /// How much it logs.
+    /// The client's log level.
     pub log_level: RDKafkaLogLevel,
 }
 
@@ -36,52 +36,52 @@ impl Default for ClientConfig {
     }
 }
 
-/// A client that is made of a configuration.
+/// Creates a client from a configuration.
 pub trait FromClientConfig: Sized {
     /// # Errors
-    /// A key or a value is wrong, or there is no service here.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
     fn from_config(config: &ClientConfig) -> KafkaResult<Self>;
 }
 
-/// A client that is made of a configuration and a context.
+/// Creates a client from a configuration and a context.
 pub trait FromClientConfigAndContext<C: ClientContext>: Sized {
     /// # Errors
-    /// A key or a value is wrong, or there is no service here.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
     fn from_config_and_context(config: &ClientConfig, context: C) -> KafkaResult<Self>;
 }
 
 impl ClientConfig {
-    /// librdkafka's defaults.
+    /// Creates a configuration with librdkafka's defaults.
     #[must_use]
     pub fn new() -> Self {
         Self { keys: BTreeMap::new(), log_level: RDKafkaLogLevel::Info }
     }
 
-    /// What was set.
+    /// Returns the keys and values that have been set.
     #[must_use]
     pub fn config_map(&self) -> BTreeMap<&str, &str> {
         self.keys.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect()
     }
 
-    /// What a key was set to.
+    /// Returns the value that was set for a key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&str> {
         self.keys.get(key).map(String::as_str)
     }
 
-    /// Sets a key.
+    /// Sets a configuration key.
     pub fn set<K: Into<String>, V: Into<String>>(&mut self, key: K, value: V) -> &mut Self {
         self.keys.insert(key.into(), value.into());
         self
     }
 
-    /// Forgets a key.
+    /// Removes a configuration key.
     pub fn remove<'a>(&'a mut self, key: &str) -> &'a mut Self {
         self.keys.remove(key);
         self
     }
 
-    /// Sets how much the client logs.
+    /// Sets the client's log level.
     pub fn set_log_level(&mut self, log_level: RDKafkaLogLevel) -> &mut Self {
         self.log_level = log_level;
         self
@@ -90,15 +90,15 @@ impl ClientConfig {
     /// Creates a client.
     ///
     /// # Errors
-    /// A key or a value is wrong, or there is no service here.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
     pub fn create<T: FromClientConfig>(&self) -> KafkaResult<T> {
         T::from_config(self)
     }
 
-    /// Creates a client with a context.
+    /// Creates a client with a custom context.
     ///
     /// # Errors
-    /// A key or a value is wrong, or there is no service here.
+    /// Returns an error if a key or value is invalid, or if the caller is not running in a simulated service.
     pub fn create_with_context<C: ClientContext, T: FromClientConfigAndContext<C>>(&self, context: C) -> KafkaResult<T> {
         T::from_config_and_context(self, context)
     }
@@ -107,12 +107,12 @@ impl ClientConfig {
         self.get("client.id").unwrap_or("rdkafka")
     }
 
-    /// Whether a key is `true`; `default` if it is not set.
+    /// Returns the value of a boolean key, or `default` if the key is not set.
     pub(crate) fn is_on(&self, key: &str, default: bool) -> bool {
         self.get(key).map_or(default, |value| value == "true" || value == "1")
     }
 
-    /// The value of the first of several names for one thing.
+    /// Returns the value of the first alias in `names` that is set.
     fn first(&self, names: &[&str]) -> Option<&str> {
         names.iter().find_map(|name| self.get(name))
     }
@@ -137,7 +137,7 @@ impl ClientConfig {
             "-1" => "all",
             acks => acks,
         };
-        // With a transaction a record may wait as long as that.
+        // For a transactional producer, the delivery timeout defaults to the transaction timeout.
         let transaction_timeout = self.get("transaction.timeout.ms").unwrap_or("60000");
         let default_timeout = if is_transactional { transaction_timeout } else { "300000" };
         let timeout = match self.first(&["message.timeout.ms", "delivery.timeout.ms"]).unwrap_or(default_timeout) {
@@ -161,9 +161,9 @@ impl ClientConfig {
             ("retry.backoff.max.ms", self.get("retry.backoff.max.ms").unwrap_or("1000")),
             ("linger.ms", self.first(&["linger.ms", "queue.buffering.max.ms"]).unwrap_or("5")),
             ("batch.size", self.get("batch.size").unwrap_or("1000000")),
-            // `queue.buffering.max.kbytes`; a batch reserves its whole size here.
+            // This value mirrors `queue.buffering.max.kbytes`. In the simulation, each batch reserves its full size.
             ("buffer.memory", "1073741824"),
-            // A send does not block: the record waits for its topic as long as for its delivery.
+            // In librdkafka a send never blocks, so a record waits for topic metadata for up to the delivery timeout.
             ("max.block.ms", timeout),
             ("max.request.size", self.get("message.max.bytes").unwrap_or("1000000")),
             ("partitioner", self.get("partitioner").unwrap_or("consistent_random")),

@@ -1,14 +1,14 @@
-//! Errors.
+//! Error types.
 
 use std::error::Error;
 use std::fmt;
 
 pub use crate::types::{RDKafkaConfRes, RDKafkaErrorCode};
 
-/// The result of a call.
+/// The result type of Kafka operations.
 pub type KafkaResult<T> = Result<T, KafkaError>;
 
-/// An error of a call about a transaction, with what may follow.
+/// An error from a transactional operation. Its methods indicate whether to retry, abort or stop.
 #[derive(Clone, PartialEq, Eq)]
 pub struct RDKafkaError {
     code: RDKafkaErrorCode,
@@ -19,25 +19,25 @@ impl RDKafkaError {
         Self { code }
     }
 
-    /// The error code.
+    /// Returns the error code.
     #[must_use]
     pub fn code(&self) -> RDKafkaErrorCode {
         self.code
     }
 
-    /// The name of the error code.
+    /// Returns the name of the error code.
     #[must_use]
     pub fn name(&self) -> String {
         format!("{:?}", self.code)
     }
 
-    /// The error for people.
+    /// Returns a human-readable description of the error.
     #[must_use]
     pub fn string(&self) -> String {
         self.code.to_string()
     }
 
-    /// Whether the producer cannot be used any more.
+    /// Returns whether the error has made the producer unusable.
     #[must_use]
     pub fn is_fatal(&self) -> bool {
         matches!(
@@ -51,16 +51,16 @@ impl RDKafkaError {
         )
     }
 
-    /// Whether the same call may be made again.
+    /// Returns whether the operation can be retried.
     #[must_use]
     pub fn is_retriable(&self) -> bool {
         matches!(self.code, RDKafkaErrorCode::OperationTimedOut | RDKafkaErrorCode::Conflict)
     }
 
-    /// Whether the transaction has to be aborted.
+    /// Returns whether the transaction must be aborted.
     #[must_use]
     pub fn txn_requires_abort(&self) -> bool {
-        // A call at the wrong time changes nothing.
+        // A call in the wrong state has no effect, so it does not require an abort.
         !self.is_fatal() && !self.is_retriable() && self.code != RDKafkaErrorCode::State
     }
 }
@@ -81,17 +81,17 @@ impl Error for RDKafkaError {}
 
 macro_rules! kafka_errors {
     ($($(#[doc = $doc:literal])+ $name:ident($code:ty) $text:literal),* $(,)?) => {
-        /// Any error.
+        /// An error from any Kafka operation.
         #[derive(Clone, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum KafkaError {
             /// The client was dropped.
             Canceled,
-            /// A configuration was refused: why, the key and the value.
+            /// The configuration was rejected. The fields are the result code, the reason, the key and the value.
             ClientConfig(RDKafkaConfRes, String, String, String),
-            /// Nothing came in time.
+            /// No message was received before the timeout.
             NoMessageReceived,
-            /// The end of this partition.
+            /// The consumer reached the end of this partition.
             PartitionEOF(i32),
             $($(#[doc = $doc])+ $name($code)),*
         }
@@ -111,9 +111,9 @@ macro_rules! kafka_errors {
 }
 
 kafka_errors! {
-    /// An operation of an admin could not begin.
+    /// An admin operation could not be started.
     AdminOpCreation(String) "Admin operation creation error",
-    /// An operation of an admin failed.
+    /// An admin operation failed.
     AdminOp(RDKafkaErrorCode) "Admin operation error",
     /// A client could not be created.
     ClientCreation(String) "Client creation error",
@@ -121,15 +121,15 @@ kafka_errors! {
     ConsumerCommit(RDKafkaErrorCode) "Consumer commit error",
     /// A consumer could not be closed.
     ConsumerQueueClose(RDKafkaErrorCode) "Consumer queue close error",
-    /// Records were left when the time was over.
+    /// A flush timed out while records were still undelivered.
     Flush(RDKafkaErrorCode) "Flush error",
-    /// An error of the whole client.
+    /// An error that affects the whole client.
     Global(RDKafkaErrorCode) "Global error",
     /// Groups could not be listed.
     GroupListFetch(RDKafkaErrorCode) "Group list fetch error",
-    /// A consumer cannot read.
+    /// The consumer failed to fetch records.
     MessageConsumption(RDKafkaErrorCode) "Message consumption error",
-    /// A consumer cannot be used any more.
+    /// A fatal error has made the consumer unusable.
     MessageConsumptionFatal(RDKafkaErrorCode) "(Fatal) Message consumption error",
     /// A record was not delivered.
     MessageProduction(RDKafkaErrorCode) "Message production error",
@@ -141,15 +141,15 @@ kafka_errors! {
     PauseResume(String) "Pause/resume error",
     /// A rebalance failed.
     Rebalance(RDKafkaErrorCode) "Rebalance error",
-    /// A position could not be set.
+    /// A seek failed.
     Seek(String) "Seek error",
-    /// An offset of a list could not be set.
+    /// An offset in a partition list could not be set.
     SetPartitionOffset(RDKafkaErrorCode) "Set partition offset error",
     /// An offset could not be stored for the next commit.
     StoreOffset(RDKafkaErrorCode) "Store offset error",
-    /// A subscription was refused.
+    /// A subscription was rejected.
     Subscription(String) "Subscription error",
-    /// A call about a transaction failed.
+    /// A transactional operation failed.
     Transaction(RDKafkaError) "Transaction error",
 }
 
@@ -162,7 +162,7 @@ impl fmt::Debug for KafkaError {
 impl Error for KafkaError {}
 
 impl KafkaError {
-    /// The error code, if it has one.
+    /// Returns the underlying error code, if there is one.
     #[must_use]
     pub fn rdkafka_error_code(&self) -> Option<RDKafkaErrorCode> {
         match self {

@@ -1,9 +1,9 @@
-//! Consumer groups as their coordinators describe them.
+//! Descriptions of consumer groups, as reported by their coordinators.
 
 use tribunal::event::GroupId;
 use tribunal::protocol::Response;
 
-/// A member of a group.
+/// Information about a member of a consumer group.
 #[derive(Clone, Debug)]
 pub struct GroupMemberInfo {
     id: String,
@@ -11,26 +11,26 @@ pub struct GroupMemberInfo {
 }
 
 impl GroupMemberInfo {
-    /// Its member id.
+    /// Returns the member ID.
     #[must_use]
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// Its `client.id`.
+    /// Returns the member's `client.id`.
     #[must_use]
     pub fn client_id(&self) -> &str {
         &self.client_id
     }
 
-    /// Its host, which is not simulated.
+    /// Returns an empty string, because client hosts are not simulated.
     #[must_use]
     pub fn client_host(&self) -> &str {
         ""
     }
 }
 
-/// A group.
+/// Information about a consumer group.
 #[derive(Clone, Debug)]
 pub struct GroupInfo {
     name: String,
@@ -40,49 +40,49 @@ pub struct GroupInfo {
 }
 
 impl GroupInfo {
-    /// Its `group.id`.
+    /// Returns the group's `group.id`.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its members.
+    /// Returns the group's members.
     #[must_use]
     pub fn members(&self) -> &[GroupMemberInfo] {
         &self.members
     }
 
-    /// Its state, such as `Stable`.
+    /// Returns the group's state, such as `Stable`.
     #[must_use]
     pub fn state(&self) -> &str {
         &self.state
     }
 
-    /// Its assignor.
+    /// Returns the name of the group's assignor.
     #[must_use]
     pub fn protocol(&self) -> &str {
         &self.protocol
     }
 
-    /// `consumer`.
+    /// Returns the protocol type, which is always `consumer`.
     #[must_use]
     pub fn protocol_type(&self) -> &str {
         "consumer"
     }
 }
 
-/// Groups.
+/// A list of consumer groups.
 #[derive(Clone, Debug, Default)]
 pub struct GroupList(Vec<GroupInfo>);
 
 impl GroupList {
-    /// All of them.
+    /// Returns all groups in the list.
     #[must_use]
     pub fn groups(&self) -> &[GroupInfo] {
         &self.0
     }
 
-    /// The names in answers to ListGroups.
+    /// Extracts the group IDs from ListGroups responses.
     pub(crate) fn names(responses: &[Response]) -> Vec<GroupId> {
         let listed = responses.iter().filter_map(|response| match response {
             Response::ListGroups(response) => Some(response.groups.iter().map(|(group, ..)| group.clone())),
@@ -91,7 +91,7 @@ impl GroupList {
         listed.flatten().collect()
     }
 
-    /// Adds the group that these answers describe.
+    /// Adds the group that the given responses describe.
     pub(crate) fn add(&mut self, name: &GroupId, responses: &[Response]) {
         let described = responses.iter().filter_map(|response| match response {
             Response::DescribeGroups(response) => response.groups.first(),

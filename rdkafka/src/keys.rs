@@ -1,4 +1,4 @@
-//! The names of librdkafka's configuration keys, in order. Those that have no effect in a simulation are accepted all the same.
+//! The sorted names of librdkafka's configuration keys. Keys that have no effect in a simulation are still accepted.
 
 pub(crate) const KEYS: &[&str] = &[
     "acks",

@@ -1,7 +1,8 @@
-//! The API of the crate [`rdkafka`](https://docs.rs/rdkafka/0.40), for services that are tested in a simulated cluster.
+//! A drop-in replacement for the [`rdkafka`](https://docs.rs/rdkafka/0.40) crate, for testing services against a simulated cluster.
 //!
-//! With the feature `simulation` its clients belong to the service that runs, see [`tribunal::service`](fn@tribunal::service); without it
-//! this is `rdkafka` itself. So a service changes one line of its `Cargo.toml`, and its tests have another:
+//! With the `simulation` feature, clients run inside the current simulated service (see
+//! [`tribunal::service`](fn@tribunal::service)). Without the feature, this crate re-exports `rdkafka`. To use the crate, change one
+//! dependency in `Cargo.toml` and enable the feature for tests:
 //!
 //! ```toml
 //! [dependencies]
@@ -12,14 +13,14 @@
 //! tribunal = { version = "0.1", features = ["service"] }
 //! ```
 //!
-//! Defaults, configuration names, error codes and the partitioner are librdkafka's. What is not simulated: `mocking`, statistics, SASL, a
-//! partitioner of your own, `split_partition_queue`, and functions with pointers of librdkafka.
+//! The defaults, configuration keys, error codes and partitioner match librdkafka. The simulation does not support `mocking`,
+//! statistics, SASL, custom partitioners, `split_partition_queue`, or functions that expose librdkafka pointers.
 
 #![allow(
     clippy::disallowed_types,
     clippy::needless_pass_by_value,
     clippy::result_large_err,
-    reason = "the signatures are rdkafka's"
+    reason = "the signatures must match rdkafka"
 )]
 
 #[cfg(all(feature = "librdkafka", not(feature = "simulation")))]

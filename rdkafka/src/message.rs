@@ -1,4 +1,4 @@
-//! Records as a consumer gets them, and what a producer says of its own.
+//! The record types that consumers return and that producers pass to delivery callbacks.
 
 use std::marker::PhantomData;
 use std::str;
@@ -8,19 +8,19 @@ use tribunal::context::ServiceRecord;
 
 use crate::error::KafkaError;
 
-/// The time of a record, in ms since 1970.
+/// A record's timestamp, in milliseconds since the Unix epoch.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Timestamp {
-    /// It has none.
+    /// The record has no timestamp.
     NotAvailable,
-    /// Its producer has set it.
+    /// A timestamp that the producer set.
     CreateTime(i64),
-    /// The leader has set it.
+    /// A timestamp that the leader set when it appended the record.
     LogAppendTime(i64),
 }
 
 impl Timestamp {
-    /// The time, if there is one.
+    /// Returns the timestamp in milliseconds, if one is available.
     #[must_use]
     pub fn to_millis(self) -> Option<i64> {
         match self {
@@ -29,7 +29,7 @@ impl Timestamp {
         }
     }
 
-    /// The present time.
+    /// Returns a timestamp for the current time.
     #[must_use]
     pub fn now() -> Self {
         Self::CreateTime(crate::util::current_time_millis())
@@ -42,56 +42,56 @@ impl From<i64> for Timestamp {
     }
 }
 
-#[allow(clippy::disallowed_types, reason = "it is in the API, and simulated within a service")]
+#[allow(clippy::disallowed_types, reason = "the rdkafka API uses SystemTime, which is simulated inside a service")]
 impl From<SystemTime> for Timestamp {
     fn from(time: SystemTime) -> Self {
         Self::CreateTime(crate::util::millis_to_epoch(time))
     }
 }
 
-/// A header.
+/// A record header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header<'a, V> {
-    /// Its key, which others may have, too.
+    /// The header's key, which does not have to be unique.
     pub key: &'a str,
-    /// `None` is null.
+    /// The header's value, where `None` represents null.
     pub value: Option<V>,
 }
 
 /// The headers of a record.
 pub trait Headers {
-    /// How many there are.
+    /// Returns the number of headers.
     fn count(&self) -> usize;
 
-    /// One of them.
+    /// Returns the header at `index`, or `None` if the index is out of bounds.
     fn try_get(&self, index: usize) -> Option<Header<'_, &[u8]>>;
 
-    /// One of them.
+    /// Returns the header at `index`.
     ///
     /// # Panics
-    /// If there are not so many.
+    /// Panics if the index is out of bounds.
     fn get(&self, index: usize) -> Header<'_, &[u8]> {
-        self.try_get(index).unwrap_or_else(|| panic!("there is no header {index}: there are {}", self.count()))
+        self.try_get(index).unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
     }
 
-    /// One of them, whose value is read.
+    /// Returns the header at `index` with its value parsed as a `V`, or `None` if the index is out of bounds.
     fn try_get_as<V: ?Sized + FromBytes>(&self, index: usize) -> Option<Result<Header<'_, &V>, V::Error>> {
         let Header { key, value } = self.try_get(index)?;
         Some(value.map(V::from_bytes).transpose().map(|value| Header { key, value }))
     }
 
-    /// One of them, whose value is read.
+    /// Returns the header at `index` with its value parsed as a `V`.
     ///
     /// # Panics
-    /// If there are not so many.
+    /// Panics if the index is out of bounds.
     ///
     /// # Errors
-    /// The value is no `V`.
+    /// Returns an error if the value is not a valid `V`.
     fn get_as<V: ?Sized + FromBytes>(&self, index: usize) -> Result<Header<'_, &V>, V::Error> {
-        self.try_get_as(index).unwrap_or_else(|| panic!("there is no header {index}: there are {}", self.count()))
+        self.try_get_as(index).unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
     }
 
-    /// All of them.
+    /// Returns an iterator over the headers.
     fn iter(&self) -> HeadersIter<'_, Self>
     where
         Self: Sized,
@@ -100,7 +100,7 @@ pub trait Headers {
     }
 }
 
-/// The headers of a record, one after the other.
+/// An iterator over a record's headers.
 pub struct HeadersIter<'a, H> {
     headers: &'a H,
     index: usize,
@@ -116,12 +116,12 @@ impl<'a, H: Headers> Iterator for HeadersIter<'a, H> {
     }
 }
 
-/// The headers of a record that belongs to a client.
+/// The headers of a record that is borrowed from a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BorrowedHeaders(Vec<(String, Option<Vec<u8>>)>);
 
 impl BorrowedHeaders {
-    /// A copy that can be changed.
+    /// Returns an owned copy of the headers.
     #[must_use]
     pub fn detach(&self) -> OwnedHeaders {
         OwnedHeaders(self.clone())
@@ -138,31 +138,31 @@ impl Headers for BorrowedHeaders {
     }
 }
 
-/// Headers for a record.
+/// An owned collection of record headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OwnedHeaders(BorrowedHeaders);
 
 impl OwnedHeaders {
-    /// No headers.
+    /// Creates an empty collection of headers.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// No headers, with room for some.
+    /// Creates an empty collection with capacity for `count` headers.
     #[must_use]
     pub fn new_with_capacity(count: usize) -> Self {
         Self(BorrowedHeaders(Vec::with_capacity(count)))
     }
 
-    /// Adds a header at the end.
+    /// Appends a header.
     #[must_use]
     pub fn insert<V: ToBytes + ?Sized>(mut self, header: Header<'_, &V>) -> Self {
         self.0.0.push((header.key.to_owned(), header.value.map(|value| value.to_bytes().to_vec())));
         self
     }
 
-    /// The same headers, as a client has them.
+    /// Returns a borrowed view of the headers.
     #[must_use]
     pub fn as_borrowed(&self) -> &BorrowedHeaders {
         &self.0
@@ -183,49 +183,49 @@ impl Headers for OwnedHeaders {
     }
 }
 
-/// A record.
+/// Read access to a Kafka record.
 pub trait Message {
-    /// Its headers.
+    /// The type of the record's headers.
     type Headers: Headers;
 
-    /// The key.
+    /// Returns the record's key.
     fn key(&self) -> Option<&[u8]>;
 
-    /// The value; `None` is a tombstone.
+    /// Returns the record's value, or `None` for a tombstone.
     fn payload(&self) -> Option<&[u8]>;
 
-    /// The topic.
+    /// Returns the record's topic.
     fn topic(&self) -> &str;
 
-    /// The partition.
+    /// Returns the record's partition.
     fn partition(&self) -> i32;
 
-    /// The offset.
+    /// Returns the record's offset.
     fn offset(&self) -> i64;
 
-    /// The time.
+    /// Returns the record's timestamp.
     fn timestamp(&self) -> Timestamp;
 
-    /// The headers, if there are any.
+    /// Returns the record's headers, if it has any.
     fn headers(&self) -> Option<&Self::Headers>;
 
-    /// The value, read as a `P`.
+    /// Returns the record's value parsed as a `P`.
     fn payload_view<P: ?Sized + FromBytes>(&self) -> Option<Result<&P, P::Error>> {
         self.payload().map(P::from_bytes)
     }
 
-    /// The key, read as a `K`.
+    /// Returns the record's key parsed as a `K`.
     fn key_view<K: ?Sized + FromBytes>(&self) -> Option<Result<&K, K::Error>> {
         self.key().map(K::from_bytes)
     }
 }
 
-/// A record that belongs to its client.
+/// A record that is borrowed from a client.
 #[derive(Debug)]
 pub struct BorrowedMessage<'a> {
     message: OwnedMessage,
     headers: Option<BorrowedHeaders>,
-    /// The epoch of its leader, which is committed with the offset.
+    /// The record's leader epoch, which is committed together with the offset.
     pub(crate) leader_epoch: Option<tribunal::ids::LeaderEpoch>,
     owner: PhantomData<&'a ()>,
 }
@@ -249,25 +249,25 @@ impl BorrowedMessage<'_> {
         Self { message, headers, leader_epoch: Some(leader_epoch), owner: PhantomData }
     }
 
-    /// A record of a producer, for its delivery report.
+    /// Wraps a produced record for its delivery report.
     pub(crate) fn reported(message: OwnedMessage) -> Self {
         let headers = message.headers.as_ref().map(|headers| headers.0.clone());
         Self { message, headers, leader_epoch: None, owner: PhantomData }
     }
 
-    /// The length of the key in bytes.
+    /// Returns the length of the key in bytes.
     #[must_use]
     pub fn key_len(&self) -> usize {
         self.key().map_or(0, <[u8]>::len)
     }
 
-    /// The length of the value in bytes.
+    /// Returns the length of the value in bytes.
     #[must_use]
     pub fn payload_len(&self) -> usize {
         self.payload().map_or(0, <[u8]>::len)
     }
 
-    /// A copy that may outlive the client.
+    /// Returns an owned copy of the record that can outlive the client.
     #[must_use]
     pub fn detach(&self) -> OwnedMessage {
         OwnedMessage { headers: self.headers.as_ref().map(BorrowedHeaders::detach), ..self.message.clone() }
@@ -306,7 +306,7 @@ impl Message for BorrowedMessage<'_> {
     }
 }
 
-/// A record of its own.
+/// A record that owns its data.
 #[derive(Clone, Debug)]
 pub struct OwnedMessage {
     payload: Option<Vec<u8>>,
@@ -319,9 +319,9 @@ pub struct OwnedMessage {
 }
 
 impl OwnedMessage {
-    /// A record of these parts.
+    /// Creates a record from its parts.
     #[must_use]
-    #[allow(clippy::too_many_arguments, reason = "it is the API of rdkafka")]
+    #[allow(clippy::too_many_arguments, reason = "the signature must match rdkafka")]
     pub fn new(
         payload: Option<Vec<u8>>,
         key: Option<Vec<u8>>,
@@ -334,48 +334,48 @@ impl OwnedMessage {
         Self { payload, key, topic, timestamp, partition, offset, headers }
     }
 
-    /// Takes the headers out.
+    /// Removes the headers from the record and returns them.
     pub fn detach_headers(&mut self) -> Option<OwnedHeaders> {
         self.headers.take()
     }
 
-    /// The same record with other headers.
+    /// Replaces the record's headers.
     #[must_use]
     pub fn replace_headers(self, headers: Option<OwnedHeaders>) -> Self {
         Self { headers, ..self }
     }
 
-    /// The same record with another value.
+    /// Replaces the record's value.
     #[must_use]
     pub fn set_payload(self, payload: Option<Vec<u8>>) -> Self {
         Self { payload, ..self }
     }
 
-    /// The same record with another key.
+    /// Replaces the record's key.
     #[must_use]
     pub fn set_key(self, key: Option<Vec<u8>>) -> Self {
         Self { key, ..self }
     }
 
-    /// The same record in another topic.
+    /// Replaces the record's topic.
     #[must_use]
     pub fn set_topic(self, topic: String) -> Self {
         Self { topic, ..self }
     }
 
-    /// The same record with another time.
+    /// Replaces the record's timestamp.
     #[must_use]
     pub fn set_timestamp(self, timestamp: Timestamp) -> Self {
         Self { timestamp, ..self }
     }
 
-    /// The same record in another partition.
+    /// Replaces the record's partition.
     #[must_use]
     pub fn set_partition(self, partition: i32) -> Self {
         Self { partition, ..self }
     }
 
-    /// The same record at another offset.
+    /// Replaces the record's offset.
     #[must_use]
     pub fn set_offset(self, offset: i64) -> Self {
         Self { offset, ..self }
@@ -414,16 +414,16 @@ impl Message for OwnedMessage {
     }
 }
 
-/// What a producer's callback is told of a record.
+/// The result that a producer's delivery callback receives for a record.
 pub type DeliveryResult<'a> = Result<BorrowedMessage<'a>, (KafkaError, BorrowedMessage<'a>)>;
 
-/// What can be read from bytes without copying them.
+/// A type that can be parsed from bytes without copying.
 pub trait FromBytes {
-    /// Why they cannot be read.
+    /// The error that is returned when parsing fails.
     type Error;
 
     /// # Errors
-    /// The bytes are none of these.
+    /// Returns an error if the bytes are not a valid value of this type.
     fn from_bytes(bytes: &[u8]) -> Result<&Self, Self::Error>;
 }
 
@@ -443,9 +443,9 @@ impl FromBytes for str {
     }
 }
 
-/// What can be sent.
+/// A type that can be sent as a record key or value.
 pub trait ToBytes {
-    /// Its bytes.
+    /// Returns the value as a byte slice.
     fn to_bytes(&self) -> &[u8];
 }
 

@@ -1,11 +1,11 @@
-//! The cluster as a broker describes it.
+//! Cluster metadata, as reported by a broker.
 
 use tribunal::protocol::{MetadataResponse, Response};
 
 use crate::client::index;
 use crate::error::RDKafkaErrorCode;
 
-/// A broker.
+/// The metadata of a broker.
 #[derive(Clone, Debug)]
 pub struct MetadataBroker {
     id: i32,
@@ -13,26 +13,26 @@ pub struct MetadataBroker {
 }
 
 impl MetadataBroker {
-    /// Its id.
+    /// Returns the broker ID.
     #[must_use]
     pub fn id(&self) -> i32 {
         self.id
     }
 
-    /// Its host.
+    /// Returns the broker's host name.
     #[must_use]
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// Its port.
+    /// Returns the broker's port.
     #[must_use]
     pub fn port(&self) -> i32 {
         9092
     }
 }
 
-/// A partition.
+/// The metadata of a partition.
 #[derive(Clone, Debug)]
 pub struct MetadataPartition {
     id: i32,
@@ -43,38 +43,38 @@ pub struct MetadataPartition {
 }
 
 impl MetadataPartition {
-    /// Its number.
+    /// Returns the partition index.
     #[must_use]
     pub fn id(&self) -> i32 {
         self.id
     }
 
-    /// Its leader; -1 without one.
+    /// Returns the leader's broker ID, or -1 if the partition has no leader.
     #[must_use]
     pub fn leader(&self) -> i32 {
         self.leader
     }
 
-    /// What is wrong with it.
+    /// Returns the partition-level error, if any.
     #[must_use]
     pub fn error(&self) -> Option<RDKafkaErrorCode> {
         self.error
     }
 
-    /// The brokers that have it.
+    /// Returns the broker IDs of the partition's replicas.
     #[must_use]
     pub fn replicas(&self) -> &[i32] {
         &self.replicas
     }
 
-    /// Those of them that are in sync.
+    /// Returns the broker IDs of the in-sync replicas.
     #[must_use]
     pub fn isr(&self) -> &[i32] {
         &self.isr
     }
 }
 
-/// A topic.
+/// The metadata of a topic.
 #[derive(Clone, Debug)]
 pub struct MetadataTopic {
     name: String,
@@ -83,26 +83,26 @@ pub struct MetadataTopic {
 }
 
 impl MetadataTopic {
-    /// Its name.
+    /// Returns the topic name.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its partitions.
+    /// Returns the topic's partitions.
     #[must_use]
     pub fn partitions(&self) -> &[MetadataPartition] {
         &self.partitions
     }
 
-    /// What is wrong with it.
+    /// Returns the topic-level error, if any.
     #[must_use]
     pub fn error(&self) -> Option<RDKafkaErrorCode> {
         self.error
     }
 }
 
-/// Brokers and topics.
+/// The metadata of a cluster's brokers and topics.
 #[derive(Clone, Debug, Default)]
 pub struct Metadata {
     brokers: Vec<MetadataBroker>,
@@ -132,31 +132,31 @@ impl Metadata {
         Some(Self { brokers: brokers.collect(), topics: topics.collect() })
     }
 
-    /// The answer about a topic that is not there.
+    /// Builds the metadata that is reported for an unknown topic.
     pub(crate) fn without(topic: &str) -> Self {
         let error = Some(RDKafkaErrorCode::UnknownTopicOrPartition);
         Self { brokers: Vec::new(), topics: vec![MetadataTopic { name: topic.to_owned(), partitions: Vec::new(), error }] }
     }
 
-    /// The broker that has answered.
+    /// Returns the ID of the broker that provided the metadata.
     #[must_use]
     pub fn orig_broker_id(&self) -> i32 {
         self.brokers.first().map_or(-1, MetadataBroker::id)
     }
 
-    /// Its address.
+    /// Returns the host name of the broker that provided the metadata.
     #[must_use]
     pub fn orig_broker_name(&self) -> &str {
         self.brokers.first().map_or("", MetadataBroker::host)
     }
 
-    /// The brokers.
+    /// Returns the metadata of all brokers.
     #[must_use]
     pub fn brokers(&self) -> &[MetadataBroker] {
         &self.brokers
     }
 
-    /// The topics.
+    /// Returns the metadata of the requested topics.
     #[must_use]
     pub fn topics(&self) -> &[MetadataTopic] {
         &self.topics

@@ -17,25 +17,25 @@ const STORED: i64 = -1_000;
 const INVALID: i64 = -1_001;
 const TAIL: i64 = -2_000;
 
-/// An offset, or what stands for one.
+/// An absolute or logical offset.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Offset {
-    /// The log start.
+    /// The start of the log.
     Beginning,
-    /// The log end.
+    /// The end of the log.
     End,
-    /// The committed offset.
+    /// The group's committed offset.
     Stored,
-    /// None.
+    /// An invalid or unset offset.
     Invalid,
-    /// This one.
+    /// An absolute offset.
     Offset(i64),
-    /// So many records before the end.
+    /// The offset that lies this many records before the end of the log.
     OffsetTail(i64),
 }
 
 impl Offset {
-    /// librdkafka's number of it.
+    /// Converts an offset from librdkafka's numeric representation.
     #[must_use]
     pub fn from_raw(raw: i64) -> Self {
         match raw {
@@ -48,7 +48,7 @@ impl Offset {
         }
     }
 
-    /// The same back; `None` for a negative number.
+    /// Converts the offset to librdkafka's numeric representation. Returns `None` if the offset is negative.
     #[must_use]
     pub fn to_raw(self) -> Option<i64> {
         match self {
@@ -61,7 +61,7 @@ impl Offset {
         }
     }
 
-    /// Where a simulated consumer begins; `None`: as it is configured.
+    /// Returns the position that a simulated consumer should seek to, or `None` to use the configured starting position.
     pub(crate) fn seek(self) -> Option<SeekTo> {
         match self {
             Self::Beginning => Some(SeekTo::Beginning),
@@ -76,7 +76,7 @@ impl Offset {
 struct Element {
     topic: String,
     partition: i32,
-    /// As librdkafka has it. An element of a shared list can be changed.
+    /// The offset in librdkafka's representation. The field is atomic because the API allows changes through a shared list.
     offset: AtomicI64,
     metadata: OnceLock<String>,
 }
@@ -92,32 +92,32 @@ impl Clone for Element {
     }
 }
 
-/// A partition of a list.
+/// An entry in a [`TopicPartitionList`].
 #[derive(Clone, Copy)]
 pub struct TopicPartitionListElem<'a>(&'a Element);
 
 impl TopicPartitionListElem<'_> {
-    /// The topic.
+    /// Returns the topic name.
     #[must_use]
     pub fn topic(&self) -> &str {
         &self.0.topic
     }
 
-    /// What was wrong with this partition. A simulated client returns the first error of a list for the whole of it.
+    /// Returns this partition's error. A simulated client instead reports the first error as the result for the whole list.
     ///
     /// # Errors
-    /// None here.
+    /// This method never fails in the simulation.
     pub fn error(&self) -> KafkaResult<()> {
         Ok(())
     }
 
-    /// The partition.
+    /// Returns the partition index.
     #[must_use]
     pub fn partition(&self) -> i32 {
         self.0.partition
     }
 
-    /// The offset.
+    /// Returns the offset.
     #[must_use]
     pub fn offset(&self) -> Offset {
         Offset::from_raw(self.0.offset.load(Ordering::Relaxed))
@@ -126,22 +126,22 @@ impl TopicPartitionListElem<'_> {
     /// Sets the offset.
     ///
     /// # Errors
-    /// It is negative.
+    /// Returns an error if the offset is negative.
     pub fn set_offset(&mut self, offset: Offset) -> KafkaResult<()> {
         let raw = offset.to_raw().ok_or(KafkaError::SetPartitionOffset(RDKafkaErrorCode::InvalidArgument))?;
         self.0.offset.store(raw, Ordering::Relaxed);
         Ok(())
     }
 
-    /// The text that is committed with the offset.
+    /// Returns the metadata string that is committed with the offset.
     #[must_use]
     pub fn metadata(&self) -> &str {
         self.0.metadata.get().map_or("", String::as_str)
     }
 
-    /// Sets it, once.
+    /// Sets the commit metadata. Only the first call has an effect.
     pub fn set_metadata<M: AsRef<str>>(&mut self, metadata: M) {
-        // A second text is ignored: the first one may be borrowed.
+        // Later values are ignored, because the first value may still be borrowed.
         let _ = self.0.metadata.set(metadata.as_ref().to_owned());
     }
 }
@@ -159,27 +159,27 @@ impl fmt::Debug for TopicPartitionListElem<'_> {
     }
 }
 
-/// Partitions with offsets.
+/// A list of partitions, each with an optional offset.
 #[derive(Clone, Default)]
 pub struct TopicPartitionList(Vec<Element>);
 
 impl TopicPartitionList {
-    /// No partitions.
+    /// Creates an empty list.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// No partitions, with room for some.
+    /// Creates an empty list with the given capacity.
     #[must_use]
     pub fn with_capacity(capacity: usize) -> Self {
         Self(Vec::with_capacity(capacity))
     }
 
-    /// A list of the partitions of a map.
+    /// Creates a list from a map of partitions to offsets.
     ///
     /// # Errors
-    /// An offset is negative.
+    /// Returns an error if any offset is negative.
     pub fn from_topic_map(topics: &HashMap<(String, i32), Offset>) -> KafkaResult<Self> {
         let mut all: Vec<_> = topics.iter().collect();
         all.sort_by_key(|(key, _)| *key);
@@ -190,13 +190,13 @@ impl TopicPartitionList {
         Ok(list)
     }
 
-    /// How many there are.
+    /// Returns the number of entries in the list.
     #[must_use]
     pub fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// How many there is room for.
+    /// Returns the capacity of the list.
     #[must_use]
     pub fn capacity(&self) -> usize {
         self.0.capacity()
@@ -205,7 +205,7 @@ impl TopicPartitionList {
     fn push(&mut self, topic: &str, partition: i32, raw: i64) -> TopicPartitionListElem<'_> {
         let offset = AtomicI64::new(raw);
         self.0.push(Element { topic: topic.to_owned(), partition, offset, metadata: OnceLock::new() });
-        TopicPartitionListElem(self.0.last().expect("it was just added"))
+        TopicPartitionListElem(self.0.last().expect("an element was just added"))
     }
 
     /// Adds a topic without a partition.
@@ -218,17 +218,17 @@ impl TopicPartitionList {
         self.push(topic, partition, INVALID)
     }
 
-    /// Adds several partitions, both ends included.
+    /// Adds the partitions from `start` to `stop`, inclusive.
     pub fn add_partition_range(&mut self, topic: &str, start: i32, stop: i32) {
         (start..=stop).for_each(|partition| {
             self.add_partition(topic, partition);
         });
     }
 
-    /// Adds a partition.
+    /// Adds a partition with an offset.
     ///
     /// # Errors
-    /// The offset is negative.
+    /// Returns an error if the offset is negative.
     pub fn add_partition_offset(&mut self, topic: &str, partition: i32, offset: Offset) -> KafkaResult<()> {
         self.add_partition(topic, partition).set_offset(offset)
     }
@@ -236,13 +236,13 @@ impl TopicPartitionList {
     /// Sets the offset of a partition.
     ///
     /// # Errors
-    /// There is no such partition, or the offset is negative.
+    /// Returns an error if the partition is not in the list or the offset is negative.
     pub fn set_partition_offset(&mut self, topic: &str, partition: i32, offset: Offset) -> KafkaResult<()> {
         let found = self.find_partition(topic, partition);
         found.ok_or(KafkaError::SetPartitionOffset(RDKafkaErrorCode::UnknownPartition))?.set_offset(offset)
     }
 
-    /// A partition of the list.
+    /// Returns the entry for a partition, if the list contains it.
     #[must_use]
     pub fn find_partition(&self, topic: &str, partition: i32) -> Option<TopicPartitionListElem<'_>> {
         self.0.iter().find(|element| element.topic == topic && element.partition == partition).map(TopicPartitionListElem)
@@ -251,24 +251,24 @@ impl TopicPartitionList {
     /// Sets the offset of every partition.
     ///
     /// # Errors
-    /// It is negative.
+    /// Returns an error if the offset is negative.
     pub fn set_all_offsets(&mut self, offset: Offset) -> Result<(), KafkaError> {
         self.elements().iter_mut().try_for_each(|element| element.set_offset(offset))
     }
 
-    /// All partitions.
+    /// Returns all entries in the list.
     #[must_use]
     pub fn elements(&self) -> Vec<TopicPartitionListElem<'_>> {
         self.0.iter().map(TopicPartitionListElem).collect()
     }
 
-    /// The partitions of a topic.
+    /// Returns the entries for one topic.
     #[must_use]
     pub fn elements_for_topic<'a>(&'a self, topic: &str) -> Vec<TopicPartitionListElem<'a>> {
         self.0.iter().filter(|element| element.topic == topic).map(TopicPartitionListElem).collect()
     }
 
-    /// The same as a map.
+    /// Converts the list into a map from partitions to offsets.
     #[must_use]
     pub fn to_topic_map(&self) -> HashMap<(String, i32), Offset> {
         self.elements().iter().map(|element| ((element.topic().to_owned(), element.partition()), element.offset())).collect()
@@ -278,7 +278,7 @@ impl TopicPartitionList {
         self.elements().iter().map(|element| named(element.topic(), element.partition())).collect()
     }
 
-    /// What a commit of it has. Partitions without an offset are left out.
+    /// Returns the offsets to commit, skipping partitions that have no absolute offset.
     pub(crate) fn to_commit(&self) -> Vec<OffsetToCommit> {
         let offset = |element: &TopicPartitionListElem<'_>| {
             let Offset::Offset(offset) = element.offset() else { return None };

@@ -1,19 +1,19 @@
-//! The error codes, by the names and numbers of librdkafka.
+//! Error codes, with the same names and numbers as in librdkafka.
 
 use std::error::Error;
 use std::fmt;
 
 macro_rules! codes {
     ($($name:ident = $number:literal),* $(,)?) => {
-        /// An error of a broker, or below 0 of the client itself.
+        /// An error code. Negative codes originate in the client, and the others come from a broker.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         #[non_exhaustive]
         pub enum RDKafkaErrorCode {
-            $(#[allow(missing_docs, reason = "the names say it")] $name = $number),*
+            $(#[allow(missing_docs, reason = "the names are self-explanatory")] $name = $number),*
         }
 
         impl RDKafkaErrorCode {
-            /// The error with a number of the protocol.
+            /// Converts a numeric error code from the Kafka protocol.
             pub(crate) fn from_number(number: i16) -> Self {
                 match i32::from(number) {
                     $($number => Self::$name,)*
@@ -216,7 +216,7 @@ codes! {
 }
 
 impl RDKafkaErrorCode {
-    /// Kafka's errors, and those of the simulated client that librdkafka has numbers of its own for.
+    /// Converts a simulator error, which is either a Kafka error or a client-side error that librdkafka has its own code for.
     pub(crate) fn of(code: tribunal::error::ErrorCode) -> Self {
         Self::from_number(code.number())
     }
@@ -241,24 +241,24 @@ impl fmt::Display for RDKafkaErrorCode {
 
 impl Error for RDKafkaErrorCode {}
 
-/// Whether a configuration was accepted.
+/// The result of validating a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(non_camel_case_types, reason = "these are the names of librdkafka")]
+#[allow(non_camel_case_types, reason = "the names must match librdkafka")]
 pub enum RDKafkaConfRes {
-    /// There is no such key.
+    /// The key is unknown.
     RD_KAFKA_CONF_UNKNOWN,
-    /// The key cannot have this value.
+    /// The value is invalid for this key.
     RD_KAFKA_CONF_INVALID,
-    /// It was accepted.
+    /// The configuration is valid.
     RD_KAFKA_CONF_OK,
 }
 
-/// What [`ConsumerContext::rebalance`](crate::consumer::ConsumerContext::rebalance) is told.
+/// The kind of rebalance event that is passed to [`ConsumerContext::rebalance`](crate::consumer::ConsumerContext::rebalance).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(non_camel_case_types, reason = "these are the names of librdkafka")]
+#[allow(non_camel_case_types, reason = "the names must match librdkafka")]
 pub enum RDKafkaRespErr {
-    /// The consumer gets partitions.
+    /// Partitions are being assigned to the consumer.
     RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS,
-    /// The consumer loses partitions.
+    /// Partitions are being revoked from the consumer.
     RD_KAFKA_RESP_ERR__REVOKE_PARTITIONS,
 }

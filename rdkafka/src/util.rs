@@ -1,25 +1,25 @@
-//! Time-outs and runtimes.
+//! Timeouts and async runtime support.
 
 use std::future::Future;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The version of librdkafka that the simulated clients follow.
+/// Returns the librdkafka version that the simulated clients emulate.
 #[must_use]
 pub fn get_rdkafka_version() -> (i32, String) {
     (0x0210_00ff, "2.16.0".to_owned())
 }
 
-/// How long a call may take.
+/// The timeout for a blocking call.
 #[derive(Clone, Copy, Debug, Eq, PartialEq, Ord, PartialOrd)]
 pub enum Timeout {
-    /// So long.
+    /// The call times out after this duration.
     After(Duration),
-    /// For ever.
+    /// The call never times out.
     Never,
 }
 
 impl Timeout {
-    /// As the world counts time.
+    /// Converts the timeout to a simulated duration.
     pub(crate) fn simulated(self) -> Option<tribunal::Duration> {
         match self {
             Self::After(time) => Some(tribunal::Duration(u64::try_from(time.as_micros()).unwrap_or(u64::MAX))),
@@ -40,42 +40,42 @@ impl From<Option<Duration>> for Timeout {
     }
 }
 
-/// Milliseconds since 1970.
+/// Converts a time to milliseconds since the Unix epoch.
 #[must_use]
-#[allow(clippy::disallowed_types, reason = "it is in the API, and simulated within a service")]
+#[allow(clippy::disallowed_types, reason = "the rdkafka API uses SystemTime, which is simulated inside a service")]
 pub fn millis_to_epoch(time: SystemTime) -> i64 {
     i64::try_from(time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis()).unwrap_or(i64::MAX)
 }
 
-/// The same of now.
+/// Returns the current time in milliseconds since the Unix epoch.
 #[must_use]
 pub fn current_time_millis() -> i64 {
     tribunal::service::client::wall_clock().map_or(0, |now| now.0)
 }
 
-/// What a producer keeps with a record until it is delivered.
+/// A value that a producer can keep with a record until the record is delivered.
 pub trait IntoOpaque: Send + Sync + Sized {}
 
 impl<T: Send + Sync> IntoOpaque for T {}
 
 /// An asynchronous runtime.
 pub trait AsyncRuntime: Send + Sync + 'static {
-    /// The future of [`AsyncRuntime::delay_for`].
+    /// The future that [`AsyncRuntime::delay_for`] returns.
     type Delay: Future<Output = ()> + Send;
 
-    /// Begins a task.
+    /// Spawns a task.
     fn spawn<T>(task: T)
     where
         T: Future<Output = ()> + Send + 'static;
 
-    /// Waits.
+    /// Returns a future that completes after `duration`.
     fn delay_for(duration: Duration) -> Self::Delay;
 }
 
-/// The runtime that clients have unless another is named.
+/// The runtime that clients use by default.
 pub type DefaultRuntime = TokioRuntime;
 
-/// The runtime of a service.
+/// The Tokio runtime, which simulated services run on.
 pub struct TokioRuntime;
 
 impl AsyncRuntime for TokioRuntime {

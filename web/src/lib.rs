@@ -1,8 +1,11 @@
-//! Tribunal's page as a WebAssembly module without imports. `tui/src/page` does the work; this passes texts in and out.
+//! Tribunal's web page as a WebAssembly module with no imports. The logic lives in `tui/src/page`, and this crate only passes
+//! strings in and out.
 //!
-//! A caller asks for [`room`], writes a request there, calls [`answer`], and reads [`length`] bytes where that points to.
+//! The caller allocates a buffer with [`room`], writes a request into it, calls [`answer`], and reads [`length`] bytes from the
+//! returned pointer.
 //!
-//! The exported names need `unsafe(no_mangle)`: two functions of one name would be undefined behaviour. Nothing else here is unsafe.
+//! The exports need `unsafe(no_mangle)`, because two symbols with the same name would cause undefined behavior. The crate contains
+//! no other unsafe code.
 
 use std::cell::RefCell;
 use std::panic::set_hook;
@@ -14,12 +17,12 @@ use tribunal_tui::page::Page;
 
 thread_local! {
     static PAGE: RefCell<Page> = RefCell::default();
-    /// The request, then its reply.
+    /// The buffer that holds the request and then its response.
     static TEXT: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
     static PANIC: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
-/// Makes room for a request of so many bytes.
+/// Allocates a request buffer of the given size and returns a pointer to it.
 #[unsafe(no_mangle)]
 pub extern "C" fn room(bytes: usize) -> *const u8 {
     set_hook(Box::new(|panic| PANIC.with_borrow_mut(|text| *text = panic.to_string())));
@@ -30,7 +33,7 @@ pub extern "C" fn room(bytes: usize) -> *const u8 {
     })
 }
 
-/// Answers the request.
+/// Handles the request in the buffer and returns a pointer to the response.
 #[unsafe(no_mangle)]
 pub extern "C" fn answer() -> *const u8 {
     let request = TEXT.take();
@@ -38,19 +41,20 @@ pub extern "C" fn answer() -> *const u8 {
     put(reply)
 }
 
-/// The length of the last text, in bytes.
+/// Returns the length of the most recent output, in bytes.
 #[unsafe(no_mangle)]
 pub extern "C" fn length() -> usize {
     TEXT.with_borrow(Vec::len)
 }
 
-/// The message of the panic that has ended the module.
+/// Returns a pointer to the message of the panic that terminated the module.
 #[unsafe(no_mangle)]
 pub extern "C" fn panicked() -> *const u8 {
     put(PANIC.take())
 }
 
-/// The trace hash of a scenario, whose text is in the room; 0 if it cannot be read. For the test that compares it with the program's.
+/// Runs the scenario in the buffer and returns its trace hash, or 0 if the scenario is invalid. A test compares this hash with the
+/// native binary's.
 #[unsafe(no_mangle)]
 pub extern "C" fn hash(seed: u64) -> u64 {
     let text = TEXT.take();

@@ -1,6 +1,6 @@
-//! Your turn. The packers make a parcel for each order, and sometimes they forget one.
+//! Exercise: the packing service should create a parcel for each order, but it sometimes misses an order.
 //!
-//! Change [`pack`] until `cargo test -p shop-service --test exercise -- --ignored` passes. A parcel too many is no harm.
+//! Change [`pack`] until `cargo test -p shop-service --test exercise -- --ignored` passes. Duplicate parcels are allowed.
 
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{CommitMode, Consumer};
@@ -9,11 +9,11 @@ use rdkafka::producer::FutureProducer;
 
 use crate::{orders, write};
 
-/// Packs the orders.
+/// Creates a parcel for each order.
 ///
 /// # Errors
 ///
-/// Kafka refuses something for good.
+/// Returns an error if a Kafka operation fails permanently.
 pub async fn pack(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "packers")?;
     let producer: FutureProducer = ClientConfig::new().set("bootstrap.servers", &servers).create()?;

@@ -1,4 +1,5 @@
-//! The billing of a shop: an invoice for each order. The chapter "Your service, a thousand times" of the book tells its story.
+//! A shop's billing service, which writes an invoice for each order. The book's chapter on testing your own service walks through
+//! this code.
 
 use std::time::Duration;
 
@@ -14,7 +15,7 @@ pub mod stock;
 
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// Reads the orders from where the group has stopped.
+/// Creates a consumer that reads `orders` from the group's committed offsets.
 fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
     let consumer: StreamConsumer = ClientConfig::new()
         .set("bootstrap.servers", servers)
@@ -27,17 +28,17 @@ fn orders(servers: &str, group: &str) -> KafkaResult<StreamConsumer> {
     Ok(consumer)
 }
 
-/// Writes what an order has become: the record has the order's key.
+/// Writes the result of processing an order, using the order's key.
 async fn write(producer: &FutureProducer, topic: &str, order: &BorrowedMessage<'_>) -> KafkaResult<()> {
     let record = FutureRecord::to(topic).key(order.key().unwrap_or_default()).payload("one book");
     producer.send(record, PATIENCE).await.map(drop).map_err(|(error, _)| error)
 }
 
-/// Writes an invoice, then commits the order. What could go wrong?
+/// Writes an invoice and then commits the order's offset. What could go wrong?
 ///
 /// # Errors
 ///
-/// Kafka refuses something for good.
+/// Returns an error if a Kafka operation fails permanently.
 // ANCHOR: careless
 pub async fn careless(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "billing")?;
@@ -50,11 +51,11 @@ pub async fn careless(servers: String) -> KafkaResult<()> {
 }
 // ANCHOR_END: careless
 
-/// Writes the invoice and commits the order in one transaction.
+/// Writes the invoice and commits the order's offset in a single transaction.
 ///
 /// # Errors
 ///
-/// Kafka refuses something for good.
+/// Returns an error if a Kafka operation fails permanently.
 pub async fn careful(servers: String) -> KafkaResult<()> {
     let orders = orders(&servers, "billing")?;
     let producer: FutureProducer =
@@ -67,7 +68,7 @@ pub async fn careful(servers: String) -> KafkaResult<()> {
         write(&producer, "invoices", &order).await?;
         let mut next = TopicPartitionList::new();
         next.add_partition_offset(order.topic(), order.partition(), Offset::Offset(order.offset() + 1))?;
-        let group = orders.group_metadata().expect("it has a group");
+        let group = orders.group_metadata().expect("the consumer has a group.id");
         producer.send_offsets_to_transaction(&next, &group, PATIENCE)?;
         producer.commit_transaction(PATIENCE)?;
     }

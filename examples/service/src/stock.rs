@@ -1,4 +1,5 @@
-//! The stock of a shop, which reserves the goods of each order. The chapter "Property tests" of the book finds its mistake.
+//! A shop's stock service, which reserves the goods for each order. The book's chapter on property tests finds the bug in this
+//! code.
 
 pub mod corrected;
 
@@ -13,7 +14,7 @@ use rdkafka::message::OwnedMessage;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tokio::time::timeout;
 
-/// Reserves the goods of each order. The warehouse takes up to ten orders at once.
+/// Reserves the goods for each order. The warehouse accepts up to ten orders at a time.
 pub async fn reserve(servers: String) -> KafkaResult<()> {
     let orders: StreamConsumer = client(&servers)
         .set("group.id", "stock")
@@ -28,7 +29,7 @@ pub async fn reserve(servers: String) -> KafkaResult<()> {
     }
 }
 
-/// Waits for an order, and then for more until none has come for half a second.
+/// Waits for one order, then collects more until none arrives for half a second.
 async fn next_orders(orders: &StreamConsumer) -> KafkaResult<Vec<OwnedMessage>> {
     let mut batch = vec![orders.recv().await?.detach()];
     while batch.len() < 10 {
@@ -48,7 +49,7 @@ async fn tell(warehouse: &FutureProducer, batch: &[OwnedMessage]) -> KafkaResult
 
 fn client(servers: &str) -> ClientConfig {
     let mut config = ClientConfig::new();
-    // A broker without power does not say so. By default a client waits a minute for its answer.
+    // A broker that loses power does not close its connections. By default, a client waits a minute for a response.
     config.set("bootstrap.servers", servers).set("socket.timeout.ms", "6000");
     config
 }

@@ -1,4 +1,4 @@
-//! Each order has one invoice, also when the billing crashes.
+//! Tests that each order gets exactly one invoice, even if the billing service crashes.
 
 use std::ops::Range;
 
@@ -7,7 +7,7 @@ use tribunal::{Batch, Scenario, service};
 
 // ANCHOR: test
 fn bill<F: Future<Output = KafkaResult<()>> + 'static>(billing: fn(String) -> F, seeds: Range<u64>) -> Batch {
-    let scenario = Scenario::load("outage.toml".as_ref()).expect("the file is right");
+    let scenario = Scenario::load("outage.toml".as_ref()).expect("the scenario is valid");
     service("billing", move |env| billing(env.bootstrap_servers().to_owned()))
         .each("orders", "invoices")
         .run_seeds(&scenario, seeds)
@@ -26,7 +26,7 @@ fn some_seed_bills_twice() {
 }
 
 #[test]
-#[ignore = "it fails: the chapter begins with it"]
+#[ignore = "fails on purpose; the chapter starts with this failure"]
 fn each_order_is_billed_once() {
     assert_eq!(bill(shop_service::careless, 0..100).failures, []);
 }

@@ -1,4 +1,4 @@
-//! Grades the exercise of the chapter.
+//! Grades the chapter's exercise.
 
 mod answer;
 
@@ -6,7 +6,7 @@ use rdkafka::error::KafkaResult;
 use tribunal::{Batch, Scenario, service};
 
 fn grade<F: Future<Output = KafkaResult<()>> + 'static>(pack: fn(String) -> F) -> Batch {
-    let scenario = Scenario::load("packing.toml".as_ref()).expect("the file is right");
+    let scenario = Scenario::load("packing.toml".as_ref()).expect("the scenario is valid");
     service("packers", move |env| pack(env.bootstrap_servers().to_owned()))
         .each("orders", "parcels")
         .allow("again")
@@ -14,7 +14,7 @@ fn grade<F: Future<Output = KafkaResult<()>> + 'static>(pack: fn(String) -> F) -
 }
 
 #[test]
-#[ignore = "it fails until the exercise is done"]
+#[ignore = "fails until the exercise is solved"]
 fn no_order_is_forgotten() {
     assert_eq!(grade(shop_service::exercise::pack).failures, []);
 }

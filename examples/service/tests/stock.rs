@@ -1,4 +1,5 @@
-//! Each order has its goods reserved, whatever fails. The chapter "Property tests" of the book shows the first half of this file.
+//! Tests that the goods for each order are reserved under any fault. The book's chapter on property tests shows the first half of
+//! this file.
 
 use std::panic::catch_unwind;
 
@@ -9,17 +10,17 @@ use proptest::prelude::*;
 use tribunal::service::ServiceTrial;
 use tribunal::{Duration, Scenario, service, testing};
 
-/// Four orders a second for ten seconds, and nothing fails.
+/// Builds a fault-free scenario with four orders per second for ten seconds.
 fn shop() -> Scenario {
     let shop = Scenario::builder("shop")
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
         .topic("reserved", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
         .producer("till", "orders", |till| till.records_per_second(4).toml("load = { keys = 100000 }"))
         .service("stock");
-    shop.build().expect("a good scenario")
+    shop.build().expect("the scenario is valid")
 }
 
-/// Whatever fails, the goods of each order are reserved. Twice is allowed.
+/// Asserts that the goods for each order are reserved under any fault. Duplicate reservations are allowed.
 fn reserves_all(stock: ServiceTrial, cases: u32) {
     let stock = stock.each("orders", "reserved").allow("again").settling(Duration::from_secs(20));
     proptest!(testing::config(cases), |(shop in testing::faults_for(&shop()))| {
@@ -29,7 +30,7 @@ fn reserves_all(stock: ServiceTrial, cases: u32) {
 // ANCHOR_END: test
 
 #[test]
-#[ignore = "it fails: the chapter begins with it"]
+#[ignore = "fails on purpose; the chapter starts with this failure"]
 fn goods_are_reserved_for_each_order() {
     reserves_all(service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned())), 50);
 }
@@ -39,7 +40,7 @@ fn the_corrected_stock_reserves_all() {
     reserves_all(service("stock", |env| stock::corrected::reserve(env.bootstrap_servers().to_owned())), 3);
 }
 
-/// Three faults, of which one matters. The service itself runs in smaller and smaller scenarios.
+/// Only one of the three faults matters, and shrinking finds it by rerunning the service in progressively smaller scenarios.
 #[test]
 fn a_failing_scenario_is_made_small_with_its_service() {
     let faults = [

@@ -1,4 +1,4 @@
-//! The consumer that is polled by hand.
+//! The low-level consumer, which the application polls manually.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,11 +21,11 @@ use crate::topic_partition_list::{Offset, TopicPartitionList, named};
 use crate::types::RDKafkaRespErr;
 use crate::util::Timeout;
 
-/// A consumer.
+/// A consumer that must be polled manually.
 pub struct BaseConsumer<C: ConsumerContext = DefaultConsumerContext> {
     client: Client<C>,
     group: Option<String>,
-    /// `enable.auto.offset.store`: a record that was returned belongs to the next commit.
+    /// The value of `enable.auto.offset.store`. If true, every returned record is included in the next commit.
     stores_offsets: bool,
     protocol: RebalanceProtocol,
     state: Mutex<ConsumerState>,
@@ -33,22 +33,22 @@ pub struct BaseConsumer<C: ConsumerContext = DefaultConsumerContext> {
 
 #[derive(Debug, Default)]
 struct ConsumerState {
-    /// The poll that is not answered, or whose answer nobody has taken: a caller may give up, and the record is there for the next one.
+    /// A poll that is still pending or whose result has not been taken. If the caller times out, the next poll returns the record.
     poll: Option<Reply>,
-    /// An answer that was looked at and is still to be returned.
+    /// A reply that has been received but not yet returned to the caller.
     kept: Option<ClientReply>,
-    /// The streams that wait besides the one whose turn it is.
+    /// The wakers of all streams that are waiting for the next record.
     waiting: Vec<Waker>,
     topics: Vec<String>,
-    /// The partitions that are read, with the next offset once one was read.
+    /// The assigned partitions, each with its position once a record has been consumed.
     positions: BTreeMap<(String, i32), Option<i64>>,
     is_lost: bool,
 }
 
-/// What a poll leads to.
+/// The outcome of one poll.
 enum Polled {
     Message(KafkaResult<BorrowedMessage<'static>>),
-    /// A callback was called.
+    /// The poll invoked a callback instead of returning a record.
     Callback,
 }
 
@@ -94,7 +94,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         &self.client.kafka
     }
 
-    /// Returns the next record or error, and calls the callbacks that are due. `None` after `timeout`.
+    /// Returns the next record or error, and invokes any pending callbacks. Returns `None` if `timeout` elapses first.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) -> Option<KafkaResult<BorrowedMessage<'_>>> {
         let timeout = timeout.into();
         let begun = wall_clock().unwrap_or_default();
@@ -120,14 +120,14 @@ impl<C: ConsumerContext> BaseConsumer<C> {
             };
             match self.take(reply) {
                 Polled::Message(message) => return Some(message),
-                // librdkafka returns after a callback, if there is a time-out.
+                // If the poll has a timeout, librdkafka returns after invoking a callback.
                 Polled::Callback if timeout != Timeout::Never && rest == Timeout::After(Duration::ZERO) => return None,
                 Polled::Callback => {}
             }
         }
     }
 
-    /// The same for a stream.
+    /// The asynchronous equivalent of [`Self::poll`], used by streams.
     pub(super) fn poll_next(&self, task: &mut Context<'_>) -> Poll<KafkaResult<BorrowedMessage<'static>>> {
         loop {
             let kept = self.state().kept.take();
@@ -160,7 +160,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         earlier.unwrap_or_else(|| self.kafka().call(ClientCall::Poll))
     }
 
-    /// What is read from now on, one after the other.
+    /// Returns an iterator over the consumed records.
     pub fn iter(&self) -> Iter<'_, C> {
         Iter(self)
     }
@@ -190,14 +190,14 @@ impl<C: ConsumerContext> BaseConsumer<C> {
             }
             ClientReply::PollOverdue => error(RDKafkaErrorCode::PollExceeded),
             ClientReply::Failed(code, _) => error(match RDKafkaErrorCode::of(code) {
-                // With `auto.offset.reset=error`.
+                // This error occurs with `auto.offset.reset=error`.
                 RDKafkaErrorCode::OffsetOutOfRange => RDKafkaErrorCode::AutoOffsetReset,
                 RDKafkaErrorCode::FencedInstanceId => {
                     return Polled::Message(Err(KafkaError::MessageConsumptionFatal(RDKafkaErrorCode::FencedInstanceId)));
                 }
                 code => code,
             }),
-            other => unreachable!("a poll was answered with {other:?}"),
+            other => unreachable!("unexpected reply to a poll: {other:?}"),
         }
     }
 
@@ -216,7 +216,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         }
     }
 
-    /// Notes the partitions of a rebalance, between its callbacks.
+    /// Applies a rebalance to the local assignment, between the pre-rebalance and post-rebalance callbacks.
     pub(super) fn follow(&self, what: RDKafkaRespErr, list: &TopicPartitionList) {
         let mut state = self.state();
         for element in list.elements() {
@@ -242,12 +242,12 @@ impl<C: ConsumerContext> BaseConsumer<C> {
         }
         match self.kafka().call(ClientCall::Commit(offsets)).wait(None) {
             Some(ClientReply::Committed(_, None)) | None => Ok(()),
-            // Nothing is stored that is not committed.
+            // There are no uncommitted stored offsets.
             Some(ClientReply::Committed(offsets, Some(_))) if offsets.is_empty() => {
                 Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::NoOffset))
             }
             Some(ClientReply::Committed(_, Some(code))) => Err(KafkaError::ConsumerCommit(RDKafkaErrorCode::of(code))),
-            Some(other) => unreachable!("a commit was answered with {other:?}"),
+            Some(other) => unreachable!("unexpected reply to a commit: {other:?}"),
         }
     }
 
@@ -257,7 +257,7 @@ impl<C: ConsumerContext> BaseConsumer<C> {
     }
 }
 
-/// The offset after a record.
+/// Returns the offset to commit for a record, which is the record's offset plus one.
 fn after(message: &BorrowedMessage<'_>) -> OffsetToCommit {
     OffsetToCommit {
         partition: named(message.topic(), message.partition()),
@@ -276,7 +276,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         self.group.as_ref()?;
         match self.kafka().call(ClientCall::GroupMetadata).wait(None)? {
             ClientReply::Group(group) => Some(ConsumerGroupMetadata(group)),
-            other => unreachable!("a question for the group was answered with {other:?}"),
+            other => unreachable!("unexpected reply to a group metadata request: {other:?}"),
         }
     }
 
@@ -285,7 +285,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
             return Err(KafkaError::Subscription("Local: Unknown group: the consumer has no `group.id`".to_owned()));
         }
         if topics.is_empty() {
-            return Err(KafkaError::Subscription("Local: Invalid argument: no topic is named".to_owned()));
+            return Err(KafkaError::Subscription("Local: Invalid argument: the topic list is empty".to_owned()));
         }
         let topics: Vec<String> = topics.iter().map(|topic| (*topic).to_owned()).collect();
         self.state().topics.clone_from(&topics);
@@ -313,7 +313,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
     }
 
     fn incremental_assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()> {
-        // What is read already keeps its position.
+        // Partitions that are already assigned keep their positions.
         let mut all: TopicPartitionList = self.assignment_with(|next| next.map_or(Offset::Invalid, Offset::Offset));
         for place in assignment.elements() {
             all.add_partition_offset(place.topic(), place.partition(), place.offset())?;
@@ -335,10 +335,10 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
     fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, _: T) -> KafkaResult<()> {
         let place = (topic.to_owned(), partition);
         if !self.state().positions.contains_key(&place) {
-            return Err(KafkaError::Seek("Local: Erroneous state: the partition is not read".to_owned()));
+            return Err(KafkaError::Seek("Local: Erroneous state: the partition is not assigned".to_owned()));
         }
         let to = offset.seek().ok_or_else(|| KafkaError::Seek("Local: Unrepresentable offset".to_owned()))?;
-        // A record from before the seek must not be returned any more.
+        // Discard any record that was fetched before the seek.
         let mut state = self.state();
         if let Some(reply) = state.poll.as_mut().and_then(Reply::try_take) {
             state.poll = None;
@@ -386,7 +386,7 @@ impl<C: ConsumerContext> Consumer<C> for BaseConsumer<C> {
         let is_read = |place: &crate::topic_partition_list::TopicPartitionListElem<'_>| {
             state.positions.contains_key(&(place.topic().to_owned(), place.partition()))
         };
-        // Another member may have them by now.
+        // Reject unassigned partitions, because another member may own them by now.
         if !tpl.elements().iter().all(is_read) {
             return Err(KafkaError::StoreOffset(RDKafkaErrorCode::State));
         }
@@ -472,7 +472,7 @@ impl<C: ConsumerContext> Drop for BaseConsumer<C> {
     }
 }
 
-/// The records of a consumer, without end.
+/// An infinite iterator over a consumer's records.
 pub struct Iter<'a, C: ConsumerContext>(&'a BaseConsumer<C>);
 
 impl<'a, C: ConsumerContext> Iterator for Iter<'a, C> {

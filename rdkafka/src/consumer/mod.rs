@@ -1,4 +1,4 @@
-//! Consumers.
+//! Kafka consumers.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,20 +21,21 @@ pub use self::base_consumer::BaseConsumer;
 pub use self::stream_consumer::{MessageStream, StreamConsumer};
 use crate::error::KafkaError;
 
-/// How the partitions of a consumer change.
+/// A change to a consumer's assignment.
 #[derive(Clone, Debug)]
 pub enum Rebalance<'a> {
-    /// It gets these.
+    /// These partitions are assigned to the consumer.
     Assign(&'a TopicPartitionList),
-    /// It loses these.
+    /// These partitions are revoked from the consumer.
     Revoke(&'a TopicPartitionList),
     /// The rebalance failed.
     Error(KafkaError),
 }
 
-/// Callbacks of a consumer. They are called by polls.
+/// The consumer's callbacks, which are invoked during polls.
 pub trait ConsumerContext: ClientContext + Sized {
-    /// The partitions change. The default calls the next two, and takes or gives up the partitions between them.
+    /// Handles a rebalance. The default implementation calls `pre_rebalance`, updates the assignment, and then calls
+    /// `post_rebalance`.
     fn rebalance(&self, base_consumer: &BaseConsumer<Self>, err: RDKafkaRespErr, tpl: &mut TopicPartitionList) {
         let rebalance = match err {
             RDKafkaRespErr::RD_KAFKA_RESP_ERR__ASSIGN_PARTITIONS => Rebalance::Assign(tpl),
@@ -45,148 +46,149 @@ pub trait ConsumerContext: ClientContext + Sized {
         self.post_rebalance(base_consumer, &rebalance);
     }
 
-    /// The partitions are about to change. What is committed here is committed in time.
+    /// Called before the assignment changes. Offsets committed here take effect before the partitions are revoked.
     fn pre_rebalance(&self, base_consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         let _ = (base_consumer, rebalance);
     }
 
-    /// The partitions have changed.
+    /// Called after the assignment has changed.
     fn post_rebalance(&self, base_consumer: &BaseConsumer<Self>, rebalance: &Rebalance<'_>) {
         let _ = (base_consumer, rebalance);
     }
 
-    /// A commit has ended that no call waited for.
+    /// Called when an asynchronous commit completes.
     fn commit_callback(&self, result: KafkaResult<()>, offsets: &TopicPartitionList) {
         let _ = (result, offsets);
     }
 
-    /// How often callbacks are looked for at least.
+    /// Returns the maximum interval between checks for pending callbacks.
     fn main_queue_min_poll_interval(&self) -> Timeout {
         Timeout::After(Duration::from_secs(1))
     }
 }
 
-/// A context without callbacks.
+/// A context whose callbacks do nothing.
 #[derive(Clone, Debug, Default)]
 pub struct DefaultConsumerContext;
 
 impl ClientContext for DefaultConsumerContext {}
 impl ConsumerContext for DefaultConsumerContext {}
 
-/// Whether a commit waits for its answer.
+/// Whether a commit blocks until the broker responds.
 #[derive(Clone, Copy, Debug)]
 pub enum CommitMode {
-    /// It does.
+    /// The commit blocks until the broker responds.
     Sync = 0,
-    /// It does not.
+    /// The commit returns immediately.
     Async = 1,
 }
 
-/// The group of a consumer, for a transaction.
+/// A consumer's group metadata, which a producer needs to commit offsets in a transaction.
 #[derive(Clone, Debug)]
 pub struct ConsumerGroupMetadata(pub(crate) ConsumedOffsets);
 
-/// How a group is rebalanced.
+/// The rebalance protocol that a consumer group uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RebalanceProtocol {
-    /// The consumer is in no group.
+    /// The consumer does not belong to a group.
     None,
-    /// Its members give up everything.
+    /// Members revoke all their partitions in every rebalance.
     Eager,
-    /// Its members give up only what others get.
+    /// Members revoke only the partitions that move to another member.
     Cooperative,
 }
 
-/// What every consumer can do.
-#[allow(clippy::missing_errors_doc, reason = "each returns the error of its request")]
+/// The operations that all consumers support.
+#[allow(clippy::missing_errors_doc, reason = "each method returns the error from its request")]
 pub trait Consumer<C = DefaultConsumerContext>
 where
     C: ConsumerContext,
 {
-    /// The common part.
+    /// Returns the underlying client.
     fn client(&self) -> &Client<C>;
 
-    /// The context.
+    /// Returns the consumer's context.
     fn context(&self) -> &Arc<C> {
         self.client().context()
     }
 
-    /// The group, for a transaction.
+    /// Returns the group metadata that is needed to commit offsets in a transaction.
     fn group_metadata(&self) -> Option<ConsumerGroupMetadata>;
 
-    /// Reads these topics as a member of the group.
+    /// Subscribes to the given topics as a member of the consumer group.
     fn subscribe(&self, topics: &[&str]) -> KafkaResult<()>;
 
-    /// Reads nothing, and leaves the group.
+    /// Unsubscribes from all topics and leaves the group.
     fn unsubscribe(&self);
 
-    /// Reads these partitions.
+    /// Manually assigns the given partitions to the consumer.
     fn assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// Reads no partitions.
+    /// Clears the current assignment.
     fn unassign(&self) -> KafkaResult<()>;
 
-    /// Reads these partitions besides the others.
+    /// Adds the given partitions to the current assignment.
     fn incremental_assign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// Reads these partitions no more.
+    /// Removes the given partitions from the current assignment.
     fn incremental_unassign(&self, assignment: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// Whether the partitions of this rebalance are lost: others may have them already.
+    /// Returns whether the consumer lost its partitions involuntarily in this rebalance, in which case other members may already
+    /// own them.
     fn assignment_lost(&self) -> bool;
 
-    /// Reads on from there.
+    /// Moves the consumer's position in a partition to `offset`.
     fn seek<T: Into<Timeout>>(&self, topic: &str, partition: i32, offset: Offset, timeout: T) -> KafkaResult<()>;
 
-    /// The same for several partitions.
+    /// Moves the consumer's position in several partitions.
     fn seek_partitions<T: Into<Timeout>>(&self, list: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
 
-    /// Commits these offsets.
+    /// Commits the given offsets.
     fn commit(&self, topic_partition_list: &TopicPartitionList, mode: CommitMode) -> KafkaResult<()>;
 
     /// Commits the stored offsets.
     fn commit_consumer_state(&self, mode: CommitMode) -> KafkaResult<()>;
 
-    /// Commits the offset after a record.
+    /// Commits the offset that follows the given record.
     fn commit_message(&self, message: &BorrowedMessage<'_>, mode: CommitMode) -> KafkaResult<()>;
 
-    /// Stores the offset after this one for the next commit.
+    /// Stores `offset + 1` for the next commit.
     fn store_offset(&self, topic: &str, partition: i32, offset: i64) -> KafkaResult<()>;
 
-    /// Stores the offset after a record for the next commit.
+    /// Stores the offset that follows the given record for the next commit.
     fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()>;
 
-    /// Stores these offsets for the next commit.
+    /// Stores the given offsets for the next commit.
     fn store_offsets(&self, tpl: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// The topics of the subscription.
+    /// Returns the subscribed topics.
     fn subscription(&self) -> KafkaResult<TopicPartitionList>;
 
-    /// The partitions that are read.
+    /// Returns the assigned partitions.
     fn assignment(&self) -> KafkaResult<TopicPartitionList>;
 
-    /// The committed offsets of the partitions that are read.
+    /// Returns the committed offsets of the assigned partitions.
     fn committed<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<TopicPartitionList>
     where
         Self: Sized;
 
-    /// The committed offsets of these partitions.
+    /// Returns the committed offsets of the given partitions.
     fn committed_offsets<T: Into<Timeout>>(&self, tpl: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>;
 
-    /// The first offsets that are not older, of the partitions that are read.
+    /// Returns, for each assigned partition, the earliest offset whose timestamp is at least `timestamp`.
     fn offsets_for_timestamp<T: Into<Timeout>>(&self, timestamp: i64, timeout: T) -> KafkaResult<TopicPartitionList>
     where
         Self: Sized;
 
-    /// The same for a time of each partition, in the place of its offset.
+    /// Looks up offsets by timestamp, taking each partition's timestamp from its offset field in `timestamps`.
     fn offsets_for_times<T: Into<Timeout>>(&self, timestamps: TopicPartitionList, timeout: T) -> KafkaResult<TopicPartitionList>
     where
         Self: Sized;
 
-    /// The next offset of each partition that is read.
+    /// Returns the consumer's position in each assigned partition.
     fn position(&self) -> KafkaResult<TopicPartitionList>;
 
-    /// The brokers, and one topic or all.
+    /// Fetches metadata for the brokers and for one topic, or for all topics if `topic` is `None`.
     fn fetch_metadata<T: Into<Timeout>>(&self, topic: Option<&str>, timeout: T) -> KafkaResult<Metadata>
     where
         Self: Sized,
@@ -194,7 +196,7 @@ where
         self.client().fetch_metadata(topic, timeout)
     }
 
-    /// The first and the next offset of a partition.
+    /// Returns a partition's low and high watermarks.
     fn fetch_watermarks<T: Into<Timeout>>(&self, topic: &str, partition: i32, timeout: T) -> KafkaResult<(i64, i64)>
     where
         Self: Sized,
@@ -202,7 +204,7 @@ where
         self.client().fetch_watermarks(topic, partition, timeout)
     }
 
-    /// One group, or all.
+    /// Describes one consumer group, or all groups if `group` is `None`.
     fn fetch_group_list<T: Into<Timeout>>(&self, group: Option<&str>, timeout: T) -> KafkaResult<GroupList>
     where
         Self: Sized,
@@ -210,12 +212,12 @@ where
         self.client().fetch_group_list(group, timeout)
     }
 
-    /// Fetches nothing of these partitions for a while.
+    /// Pauses fetching from the given partitions.
     fn pause(&self, partitions: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// Fetches them again.
+    /// Resumes fetching from the given partitions.
     fn resume(&self, partitions: &TopicPartitionList) -> KafkaResult<()>;
 
-    /// How the group is rebalanced.
+    /// Returns the group's rebalance protocol.
     fn rebalance_protocol(&self) -> RebalanceProtocol;
 }

@@ -17,7 +17,7 @@ use crate::message::BorrowedMessage;
 use crate::topic_partition_list::{Offset, TopicPartitionList};
 use crate::util::{AsyncRuntime, DefaultRuntime, Timeout};
 
-/// The records of a consumer. A stream that is dropped loses none.
+/// A stream of a consumer's records. Dropping the stream does not lose any records.
 pub struct MessageStream<'a, C: ConsumerContext>(&'a BaseConsumer<C>);
 
 impl<'a, C: ConsumerContext> Stream for MessageStream<'a, C> {
@@ -28,7 +28,7 @@ impl<'a, C: ConsumerContext> Stream for MessageStream<'a, C> {
     }
 }
 
-/// A consumer.
+/// A consumer that delivers records as an asynchronous stream.
 pub struct StreamConsumer<C: ConsumerContext = DefaultConsumerContext, R = DefaultRuntime> {
     base: Arc<BaseConsumer<C>>,
     runtime: PhantomData<R>,
@@ -47,16 +47,16 @@ impl<C: ConsumerContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C
 }
 
 impl<C: ConsumerContext + 'static, R> StreamConsumer<C, R> {
-    /// The records from now on.
+    /// Returns a stream of the consumed records.
     #[must_use]
     pub fn stream(&self) -> MessageStream<'_, C> {
         MessageStream(&self.base)
     }
 
-    /// The next record.
+    /// Waits for the next record.
     ///
     /// # Errors
-    /// The consumer cannot read.
+    /// Returns an error if consumption fails.
     pub async fn recv(&self) -> Result<BorrowedMessage<'_>, KafkaError> {
         std::future::poll_fn(|task| self.base.poll_next(task)).await
     }

@@ -1,4 +1,5 @@
-//! The producer that is polled by hand, and the one whose callbacks are called by tasks.
+//! The low-level producers. `BaseProducer` must be polled manually, whereas `ThreadedProducer` invokes its callbacks from
+//! background tasks.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,27 +18,27 @@ pub use crate::message::DeliveryResult;
 use crate::message::{BorrowedMessage, OwnedHeaders, OwnedMessage, Timestamp, ToBytes};
 use crate::util::{IntoOpaque, Timeout};
 
-/// A record for a producer.
+/// A record to send with a [`BaseProducer`] or a [`ThreadedProducer`].
 #[derive(Debug)]
 pub struct BaseRecord<'a, K: ToBytes + ?Sized = (), P: ToBytes + ?Sized = (), D: IntoOpaque = ()> {
-    /// Its topic.
+    /// The destination topic.
     pub topic: &'a str,
-    /// Its partition; `None` leaves it to the partitioner.
+    /// The destination partition, or `None` to let the partitioner choose.
     pub partition: Option<i32>,
-    /// Its value; `None` is a tombstone.
+    /// The record's value, or `None` for a tombstone.
     pub payload: Option<&'a P>,
-    /// Its key.
+    /// The record's key.
     pub key: Option<&'a K>,
-    /// Its time; `None` is now.
+    /// The record's timestamp, or `None` to use the current time.
     pub timestamp: Option<i64>,
-    /// Its headers.
+    /// The record's headers.
     pub headers: Option<OwnedHeaders>,
-    /// What the callback gets with the result.
+    /// A value that is passed to the delivery callback along with the result.
     pub delivery_opaque: D,
 }
 
 impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> BaseRecord<'a, K, P, ()> {
-    /// A record for a topic.
+    /// Creates a record for the given topic.
     #[must_use]
     pub fn to(topic: &'a str) -> Self {
         Self::with_opaque_to(topic, ())
@@ -45,13 +46,13 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> BaseRecord<'a, K, P, ()> {
 }
 
 impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a, K, P, D> {
-    /// A record for a topic, with something for the callback.
+    /// Creates a record for the given topic, with a value to pass to the delivery callback.
     #[must_use]
     pub fn with_opaque_to(topic: &'a str, delivery_opaque: D) -> Self {
         Self { topic, partition: None, payload: None, key: None, timestamp: None, headers: None, delivery_opaque }
     }
 
-    /// Names the partition.
+    /// Sets the destination partition.
     #[must_use]
     pub fn partition(self, partition: i32) -> Self {
         Self { partition: Some(partition), ..self }
@@ -69,7 +70,7 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a,
         Self { key: Some(key), ..self }
     }
 
-    /// Sets the time, in ms since 1970.
+    /// Sets the timestamp, in milliseconds since the Unix epoch.
     #[must_use]
     pub fn timestamp(self, timestamp: i64) -> Self {
         Self { timestamp: Some(timestamp), ..self }
@@ -82,7 +83,7 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized, D: IntoOpaque> BaseRecord<'a,
     }
 }
 
-/// The parts of a record, for the report of its delivery.
+/// A copy of a sent record, kept for its delivery report.
 #[derive(Clone, Debug)]
 pub(super) struct SentMessage {
     topic: String,
@@ -113,12 +114,12 @@ impl SentMessage {
         kafka.call(ClientCall::Send { topic: self.topic.clone(), record: self.record.clone() })
     }
 
-    /// What became of it.
+    /// Converts the reply to a send into a delivery result.
     pub(super) fn report(self, reply: ClientReply) -> Result<OwnedMessage, (KafkaError, OwnedMessage)> {
         let ClientReply::Sent(SentReply { partition, result, timestamp }) = reply else {
-            unreachable!("a send was answered with {reply:?}")
+            unreachable!("unexpected reply to a send: {reply:?}")
         };
-        // Without an offset the record was not asked for (`acks=0`), or is not there.
+        // There is no offset if the producer uses `acks=0` or if the send failed.
         let offset = result.ok().flatten().map_or(-1_001, raw);
         let message = OwnedMessage::new(
             self.record.value.map(|value| value.to_vec()),
@@ -133,7 +134,7 @@ impl SentMessage {
             Ok(_) => Ok(message),
             Err(code) => {
                 let code = match RDKafkaErrorCode::of(code) {
-                    // Given up after `message.timeout.ms`.
+                    // The producer stopped retrying after `message.timeout.ms`.
                     RDKafkaErrorCode::RequestTimedOut | RDKafkaErrorCode::NetworkException => RDKafkaErrorCode::MessageTimedOut,
                     code => code,
                 };
@@ -143,14 +144,14 @@ impl SentMessage {
     }
 }
 
-/// A record that is not delivered yet.
+/// A record that has not been delivered yet.
 struct Outstanding<D> {
     reply: Reply,
     message: SentMessage,
     opaque: D,
 }
 
-/// A producer. Its callbacks are called by [`BaseProducer::poll`].
+/// A producer whose delivery callbacks are invoked by [`BaseProducer::poll`].
 pub struct BaseProducer<C: ProducerContext = DefaultProducerContext> {
     client: Client<C>,
     outstanding: Mutex<VecDeque<Outstanding<C::DeliveryOpaque>>>,
@@ -176,11 +177,11 @@ impl<C: ProducerContext> FromClientConfigAndContext<C> for BaseProducer<C> {
 }
 
 impl<C: ProducerContext> BaseProducer<C> {
-    /// Gives the producer a record.
+    /// Enqueues a record for sending.
     ///
     /// # Errors
-    /// None here: librdkafka refuses records when its queue is full.
-    #[allow(clippy::type_complexity, clippy::result_large_err, reason = "it is the API of rdkafka")]
+    /// This method never fails in the simulation. librdkafka returns an error when its queue is full.
+    #[allow(clippy::type_complexity, clippy::result_large_err, reason = "the signature must match rdkafka")]
     pub fn send<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
         record: BaseRecord<'a, K, P, C::DeliveryOpaque>,
@@ -193,7 +194,7 @@ impl<C: ProducerContext> BaseProducer<C> {
         Ok(())
     }
 
-    /// Calls the callbacks of records that are delivered, and waits for the first one if there is none.
+    /// Invokes the callbacks of completed sends. If no send has completed, waits up to `timeout` for the oldest one.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
         if self.call_back() {
             return;
@@ -207,7 +208,7 @@ impl<C: ProducerContext> BaseProducer<C> {
         self.call_back();
     }
 
-    /// Returns whether any callback was called.
+    /// Invokes the callbacks of completed sends, and returns whether there were any.
     fn call_back(&self) -> bool {
         let mut ended = Vec::new();
         let mut outstanding = self.outstanding.lock().unwrap_or_else(PoisonError::into_inner);
@@ -247,13 +248,13 @@ impl<C: ProducerContext> Producer<C> for BaseProducer<C> {
 }
 
 impl<C: ProducerContext> Drop for BaseProducer<C> {
-    /// What is not sent yet is dropped, as in librdkafka: call [`Producer::flush`] before.
+    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing them.
     fn drop(&mut self) {
         self.client.kafka.tell(ClientCall::Close);
     }
 }
 
-/// A producer whose callbacks are called as soon as records are delivered.
+/// A producer that invokes its delivery callbacks as soon as records are delivered.
 pub struct ThreadedProducer<C: ProducerContext + 'static> {
     producer: Arc<BaseProducer<C>>,
 }
@@ -277,11 +278,11 @@ impl<C: ProducerContext + 'static> Clone for ThreadedProducer<C> {
 }
 
 impl<C: ProducerContext + 'static> ThreadedProducer<C> {
-    /// Gives the producer a record.
+    /// Enqueues a record for sending.
     ///
     /// # Errors
     /// See [`BaseProducer::send`].
-    #[allow(clippy::type_complexity, clippy::result_large_err, reason = "it is the API of rdkafka")]
+    #[allow(clippy::type_complexity, clippy::result_large_err, reason = "the signature must match rdkafka")]
     pub fn send<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
         record: BaseRecord<'a, K, P, C::DeliveryOpaque>,
@@ -294,7 +295,7 @@ impl<C: ProducerContext + 'static> ThreadedProducer<C> {
         Ok(())
     }
 
-    /// Does nothing: the callbacks are called anyway.
+    /// Does nothing, because this producer invokes its callbacks automatically.
     pub fn poll<T: Into<Timeout>>(&self, _: T) {}
 }
 

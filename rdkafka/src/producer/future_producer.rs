@@ -18,31 +18,31 @@ use crate::error::{KafkaError, KafkaResult};
 use crate::message::{Message, OwnedHeaders, OwnedMessage, Timestamp, ToBytes};
 use crate::util::{AsyncRuntime, DefaultRuntime, Timeout};
 
-/// A record for a producer.
+/// A record to send with a [`FutureProducer`].
 #[derive(Debug)]
 pub struct FutureRecord<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> {
-    /// Its topic.
+    /// The destination topic.
     pub topic: &'a str,
-    /// Its partition; `None` leaves it to the partitioner.
+    /// The destination partition, or `None` to let the partitioner choose.
     pub partition: Option<i32>,
-    /// Its value; `None` is a tombstone.
+    /// The record's value, or `None` for a tombstone.
     pub payload: Option<&'a P>,
-    /// Its key.
+    /// The record's key.
     pub key: Option<&'a K>,
-    /// Its time; `None` is now.
+    /// The record's timestamp, or `None` to use the current time.
     pub timestamp: Option<i64>,
-    /// Its headers.
+    /// The record's headers.
     pub headers: Option<OwnedHeaders>,
 }
 
 impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> FutureRecord<'a, K, P> {
-    /// A record for a topic.
+    /// Creates a record for the given topic.
     #[must_use]
     pub fn to(topic: &'a str) -> Self {
         Self { topic, partition: None, payload: None, key: None, timestamp: None, headers: None }
     }
 
-    /// Names the partition.
+    /// Sets the destination partition.
     #[must_use]
     pub fn partition(self, partition: i32) -> Self {
         Self { partition: Some(partition), ..self }
@@ -60,7 +60,7 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> FutureRecord<'a, K, P> {
         Self { key: Some(key), ..self }
     }
 
-    /// Sets the time, in ms since 1970.
+    /// Sets the timestamp, in milliseconds since the Unix epoch.
     #[must_use]
     pub fn timestamp(self, timestamp: i64) -> Self {
         Self { timestamp: Some(timestamp), ..self }
@@ -73,21 +73,21 @@ impl<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized> FutureRecord<'a, K, P> {
     }
 }
 
-/// Where a record is stored.
+/// The location and timestamp of a delivered record.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Delivery {
-    /// Its partition.
+    /// The partition that the record was written to.
     pub partition: i32,
-    /// Its offset.
+    /// The record's offset.
     pub offset: i64,
-    /// Its time.
+    /// The record's timestamp.
     pub timestamp: Timestamp,
 }
 
-/// What became of a record; it is returned with an error.
+/// The result of a send. On failure, the record is returned along with the error.
 pub type OwnedDeliveryResult = Result<Delivery, (KafkaError, OwnedMessage)>;
 
-/// The context of a [`FutureProducer`], around that of its owner.
+/// The context of a [`FutureProducer`], which wraps the application's context.
 #[derive(Clone, Debug)]
 pub struct FutureProducerContext<C: ClientContext + 'static> {
     wrapped_context: C,
@@ -106,13 +106,13 @@ impl<C: ClientContext + 'static> ClientContext for FutureProducerContext<C> {
 struct Inner<C: ClientContext + 'static>(Client<FutureProducerContext<C>>);
 
 impl<C: ClientContext + 'static> Drop for Inner<C> {
-    /// What is not sent yet is dropped, as in librdkafka: call [`Producer::flush`] before.
+    /// Discards unsent records, as librdkafka does. Call [`Producer::flush`] first to avoid losing them.
     fn drop(&mut self) {
         self.0.kafka.tell(ClientCall::Close);
     }
 }
 
-/// A producer. Clones are the same producer.
+/// A producer that returns a future for each record. Clones share the same underlying producer.
 pub struct FutureProducer<C: ClientContext + 'static = DefaultClientContext, R = DefaultRuntime> {
     inner: Arc<Inner<C>>,
     runtime: PhantomData<R>,
@@ -138,7 +138,7 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FromClientConfigAndContext<C> 
     }
 }
 
-/// What became of a record, once that is known.
+/// A future that resolves to the result of a send.
 #[derive(Debug)]
 pub struct DeliveryFuture {
     reply: Reply,
@@ -161,10 +161,10 @@ impl Future for DeliveryFuture {
 }
 
 impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
-    /// Sends a record, and waits until it is delivered.
+    /// Sends a record and waits for it to be delivered.
     ///
     /// # Errors
-    /// It is not delivered, or that is unknown.
+    /// Returns an error if delivery failed or its outcome is unknown.
     pub async fn send<K, P, T>(&self, record: FutureRecord<'_, K, P>, _queue_timeout: T) -> OwnedDeliveryResult
     where
         K: ToBytes + ?Sized,
@@ -172,14 +172,14 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
         T: Into<Timeout>,
     {
         let delivery = send(&self.inner.0.kafka, record);
-        delivery.await.unwrap_or_else(|Canceled| unreachable!("a future that is awaited once has its message"))
+        delivery.await.unwrap_or_else(|Canceled| unreachable!("the future is only awaited once, so it still holds its message"))
     }
 
-    /// Sends a record.
+    /// Enqueues a record and returns a future for its delivery.
     ///
     /// # Errors
-    /// None here: librdkafka refuses records when its queue is full.
-    #[allow(clippy::result_large_err, reason = "it is the API of rdkafka")]
+    /// This method never fails in the simulation. librdkafka returns an error when its queue is full.
+    #[allow(clippy::result_large_err, reason = "the signature must match rdkafka")]
     pub fn send_result<'a, K: ToBytes + ?Sized, P: ToBytes + ?Sized>(
         &self,
         record: FutureRecord<'a, K, P>,
@@ -187,7 +187,7 @@ impl<C: ClientContext + 'static, R: AsyncRuntime> FutureProducer<C, R> {
         Ok(send(&self.inner.0.kafka, record))
     }
 
-    /// Does nothing: records are sent anyway.
+    /// Does nothing, because this producer sends records automatically.
     pub fn poll<T: Into<Timeout>>(&self, _: T) {}
 }
 

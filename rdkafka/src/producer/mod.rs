@@ -1,4 +1,4 @@
-//! Producers.
+//! Kafka producers.
 
 use std::sync::Arc;
 
@@ -18,16 +18,16 @@ pub mod future_producer;
 pub use self::base_producer::{BaseProducer, BaseRecord, DeliveryResult, ThreadedProducer};
 pub use self::future_producer::{DeliveryFuture, FutureProducer, FutureRecord};
 
-/// Callbacks of a producer.
+/// The producer's callbacks.
 pub trait ProducerContext: ClientContext {
-    /// What is kept with a record until it is delivered.
+    /// The type of the application value that accompanies a record until it is delivered.
     type DeliveryOpaque: IntoOpaque;
 
-    /// A record is delivered, or will never be.
+    /// Called when a record has been delivered or has failed permanently.
     fn delivery(&self, delivery_result: &DeliveryResult<'_>, delivery_opaque: Self::DeliveryOpaque);
 }
 
-/// A context without callbacks.
+/// A context whose callbacks do nothing.
 #[derive(Clone, Debug, Default)]
 pub struct DefaultProducerContext;
 
@@ -39,18 +39,18 @@ impl ProducerContext for DefaultProducerContext {
     fn delivery(&self, _: &DeliveryResult<'_>, (): ()) {}
 }
 
-/// What every producer can do.
-#[allow(clippy::missing_errors_doc, reason = "each returns the error of its request")]
+/// The operations that all producers support.
+#[allow(clippy::missing_errors_doc, reason = "each method returns the error from its request")]
 pub trait Producer<C: ClientContext = DefaultProducerContext> {
-    /// The common part.
+    /// Returns the underlying client.
     fn client(&self) -> &Client<C>;
 
-    /// The context.
+    /// Returns the producer's context.
     fn context(&self) -> &Arc<C> {
         self.client().context()
     }
 
-    /// How many records are not delivered yet.
+    /// Returns the number of records that have not been delivered yet.
     fn in_flight_count(&self) -> i32 {
         match self.client().kafka.call(ClientCall::CountUnsent).wait(None) {
             Some(ClientReply::Count(count)) => i32::try_from(count).unwrap_or(i32::MAX),
@@ -58,13 +58,13 @@ pub trait Producer<C: ClientContext = DefaultProducerContext> {
         }
     }
 
-    /// Waits until all records are delivered, or have failed.
+    /// Waits until every record has either been delivered or failed.
     fn flush<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
         let is_done = self.client().kafka.call(ClientCall::Flush).wait(timeout.into().simulated()).is_some();
         if is_done { Ok(()) } else { Err(KafkaError::Flush(RDKafkaErrorCode::OperationTimedOut)) }
     }
 
-    /// Fences earlier producers with this `transactional.id`, and ends their transaction.
+    /// Fences earlier producers with the same `transactional.id` and completes any transaction that they left open.
     fn init_transactions<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
         transact(&self.client().kafka, TransactionCall::Init, None, timeout.into())
     }
@@ -74,7 +74,7 @@ pub trait Producer<C: ClientContext = DefaultProducerContext> {
         transact(&self.client().kafka, TransactionCall::Begin, None, Timeout::Never)
     }
 
-    /// Commits these offsets with the transaction.
+    /// Adds consumer offsets to the transaction, so that they are committed with it.
     fn send_offsets_to_transaction<T: Into<Timeout>>(
         &self,
         offsets: &TopicPartitionList,
@@ -88,7 +88,7 @@ pub trait Producer<C: ClientContext = DefaultProducerContext> {
         transact(&self.client().kafka, TransactionCall::SendOffsets, Some(Box::new(consumed)), timeout.into())
     }
 
-    /// Commits the transaction, once its records are delivered.
+    /// Flushes all outstanding records and commits the transaction.
     fn commit_transaction<T: Into<Timeout>>(&self, timeout: T) -> KafkaResult<()> {
         let timeout = timeout.into();
         self.flush(timeout)?;
@@ -112,7 +112,7 @@ fn transact(
         Some(ClientReply::Done(Some(code))) => match RDKafkaErrorCode::of(code) {
             RDKafkaErrorCode::RequestTimedOut => RDKafkaErrorCode::OperationTimedOut,
             RDKafkaErrorCode::ProducerFenced | RDKafkaErrorCode::InvalidProducerEpoch => RDKafkaErrorCode::Fenced,
-            // The call is not allowed now.
+            // The call is not allowed in the current transaction state.
             RDKafkaErrorCode::InvalidTransactionalState => RDKafkaErrorCode::State,
             code => code,
         },

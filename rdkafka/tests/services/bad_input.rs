@@ -1,4 +1,4 @@
-//! Services that fail, and settings that are wrong: each gets a sentence that says what to do.
+//! Tests that failing services and invalid settings produce actionable error messages.
 
 use std::time::Duration;
 
@@ -57,7 +57,7 @@ fn a_run_in_which_nothing_was_tested_is_no_success() {
 
 #[test]
 fn a_check_without_a_case_is_no_success() {
-    /// Nobody crashes in this scenario.
+    /// A check that counts crashes, which never happen in this scenario.
     struct Crashes(u64);
 
     impl OwnCheck for Crashes {
@@ -113,7 +113,7 @@ fn a_client_in_another_thread_is_refused() {
 #[test]
 #[allow(clippy::disallowed_methods, reason = "it is the mistake")]
 fn a_service_that_never_waits_is_named() {
-    // It sleeps, so that other tests have the processor. For the run that is the same as a loop.
+    // Sleep instead of spinning so that other tests can use the CPU. The simulator cannot tell the difference.
     let batch = service("shop", async |_| std::thread::sleep(Duration::from_secs(60))).run_seeds(&calm(), 0..1);
     assert!(only(&batch.failures).starts_with("`shop` has run for 10 s without waiting for anything"), "{:?}", batch.failures);
 }

@@ -1,4 +1,4 @@
-//! The calls beside writing and reading: each must answer as librdkafka's does.
+//! Tests that calls other than produce and consume behave as they do in librdkafka.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -20,7 +20,7 @@ fn calm() -> Scenario {
     Scenario::read("name = \"calls\"\nduration = \"30s\"\n[cluster]\nbrokers = 3\n", "calls.toml").expect("it is right")
 }
 
-/// Runs a service that must come to its end.
+/// Runs a service and asserts that it completes successfully.
 fn holds<F: Future<Output = KafkaResult<()>> + 'static>(program: fn() -> F) {
     let batch = service("shop", move |_| program()).allow("unread").run_seeds(&calm(), 0..3);
     assert_eq!(batch.failures, []);
@@ -40,7 +40,7 @@ impl ProducerContext for Delivered {
     }
 }
 
-/// Creates the topic, and writes ten records to its second partition.
+/// Creates the topic and writes ten records to its second partition.
 async fn write_ten() -> KafkaResult<()> {
     let admin: AdminClient<DefaultClientContext> = ClientConfig::new().create()?;
     let topic = NewTopic::new("orders", 2, TopicReplication::Fixed(3)).set("min.insync.replicas", "2");

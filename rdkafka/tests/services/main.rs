@@ -1,4 +1,4 @@
-//! Programs that live in the simulated world, with the API of `rdkafka`.
+//! Tests services that use the `rdkafka` API inside the simulation.
 
 extern crate tribunal_rdkafka as rdkafka;
 
@@ -12,7 +12,7 @@ use std::ops::Range;
 
 use mistakes::MISTAKES;
 
-/// Of each pair the careless service has to fail in one of these runs, and the careful one in none.
+/// Asserts that each buggy service fails for at least one seed and that its fixed counterpart never fails.
 fn judge_pairs(careless: Range<u64>, careful: Range<u64>) {
     for mistake in &MISTAKES {
         let (name, scenario) = (mistake.name, mistake.scenario());
@@ -30,7 +30,7 @@ fn each_careless_service_is_found_out_and_each_careful_one_is_clean() {
 }
 
 #[test]
-#[ignore = "twelve thousand runs: minutes, with --release"]
+#[ignore = "runs 12,000 simulations, which takes minutes with --release"]
 fn a_thousand_seeds_of_each_careful_service_are_clean() {
     judge_pairs(0..50, 0..1_000);
 }

@@ -1,4 +1,4 @@
-//! The twelve mistakes of `examples/application/pairs`, each as a careless service and beside it the careful one.
+//! The twelve application bugs from `examples/application/pairs`, each with a buggy (`careless`) and a fixed variant.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,7 +47,7 @@ fn consumer(settings: &[(&str, &str)]) -> StreamConsumer {
     config.create().expect("the configuration is right")
 }
 
-/// Reads until nothing has come for five seconds. After an error it begins anew, at the last commit.
+/// Consumes until no record arrives for five seconds. After an error, the consumer restarts from the last committed offset.
 async fn read<F>(topic: &str, settings: &[(&str, &str)], mut handle: F)
 where
     F: AsyncFnMut(&StreamConsumer, &BorrowedMessage<'_>) -> KafkaResult<()>,
@@ -72,19 +72,19 @@ where
     }
 }
 
-/// One replica is enough for an acknowledgement, and it dies before the others have the record.
+/// With `acks=1`, the leader acknowledges a record and crashes before the followers have replicated it.
 async fn acks_one(careless: bool) {
     let producer = if careless { producer(&[("acks", "1")]) } else { careful_producer() };
     for number in 0..400 {
         let key = format!("order {number}");
-        // A future that is dropped does not keep the record from being sent.
+        // Dropping the future does not cancel the send.
         drop(producer.send_result(FutureRecord::to("orders").key(&key).payload("one book")));
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     producer.flush(Duration::from_secs(30)).expect("the cluster recovers");
 }
 
-/// `enable.idempotence` is false unless it is set, and then a record whose answer is lost is stored again.
+/// `enable.idempotence` defaults to false, so retrying after a lost response creates a duplicate.
 async fn lost_answer(careless: bool) {
     let producer = if careless { producer(&[]) } else { careful_producer() };
     for number in 0..20 {
@@ -92,7 +92,7 @@ async fn lost_answer(careless: bool) {
     }
 }
 
-/// Without idempotence many batches are on their way at once: one is refused for a moment, and comes behind the others.
+/// Without idempotence, a batch that fails temporarily is retried after the other in-flight batches, which reorders the records.
 async fn in_flight(careless: bool) {
     let producer =
         producer(&[("enable.idempotence", if careless { "false" } else { "true" }), ("batch.size", "1"), ("linger.ms", "0")]);
@@ -102,7 +102,7 @@ async fn in_flight(careless: bool) {
     producer.flush(Duration::from_secs(30)).expect("the cluster is well");
 }
 
-/// An order that is committed before it is packed is not packed if that fails.
+/// If an order is committed before it is packed, a failure during packing loses the order.
 async fn commit_first(careless: bool) {
     write_orders().await;
     let producer = careful_producer();
@@ -116,13 +116,13 @@ async fn commit_first(careless: bool) {
     .await;
 }
 
-/// `enable.auto.commit` is false, and nothing else commits. The next start reads everything again.
+/// `enable.auto.commit` is false and the service never commits, so a restart reprocesses everything.
 async fn no_commit(careless: bool) {
     write_orders().await;
     read("orders", &[("enable.auto.commit", if careless { "false" } else { "true" })], async |_, _| Ok(())).await;
 }
 
-/// A commit during a rebalance is an error, though nothing has failed: a later commit covers it.
+/// A commit during a rebalance returns an error, but the error is harmless because a later commit covers the same offsets.
 async fn rebalance(careless: bool) -> KafkaResult<()> {
     write_orders().await;
     let consumer = consumer(&[]);
@@ -140,7 +140,7 @@ async fn rebalance(careless: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// Only the future of a record says that it was not written; `flush` succeeds all the same.
+/// Only a record's future reports a failed send, and `flush` succeeds regardless.
 async fn ignored_error(careless: bool) {
     let producer = careful_producer();
     for number in 0..20 {
@@ -161,7 +161,7 @@ fn billing(id: &str) -> KafkaResult<FutureProducer> {
     Ok(producer)
 }
 
-/// A new `transactional.id` for each start cannot end what the one before has left open.
+/// A producer that uses a new `transactional.id` on every start cannot abort its predecessor's open transaction.
 async fn new_id(careless: bool) {
     let (mut starts, mut number) = (0, 0);
     while number < 20 {
@@ -183,14 +183,14 @@ async fn new_id(careless: bool) {
     }
 }
 
-/// A letter for each invoice, also for those whose transaction is aborted.
+/// A `read_uncommitted` consumer sends a letter for every invoice, including invoices from aborted transactions.
 async fn read_uncommitted(careless: bool) -> KafkaResult<()> {
     let producer = billing("billing")?;
     for number in 0..20 {
         producer.begin_transaction()?;
         deliver(&producer, "invoices", &format!("invoice {number}"), "one book").await?;
         if number % 5 == 4 {
-            producer.abort_transaction(Duration::from_secs(30))?; // the card was refused
+            producer.abort_transaction(Duration::from_secs(30))?; // the card was declined
         } else {
             producer.commit_transaction(Duration::from_secs(30))?;
         }
@@ -211,7 +211,7 @@ async fn read_uncommitted(careless: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// A `message.timeout.ms` that ends before a new leader is elected.
+/// The producer's `message.timeout.ms` expires before a new leader is elected.
 async fn impatient(careless: bool) {
     let timeout = if careless { "1000" } else { "300000" };
     let producer = producer(&[("enable.idempotence", "true"), ("message.timeout.ms", timeout)]);
@@ -223,7 +223,8 @@ async fn impatient(careless: bool) {
     }
 }
 
-/// Who counts in memory begins anew where another process went on. The count belongs to the partition, and is committed with it.
+/// An in-memory counter restarts from zero when another process takes over. The count belongs to the partition and must be
+/// committed with it.
 async fn own_memory(careless: bool) -> KafkaResult<()> {
     let producer = careful_producer();
     for shift in 0..2 {
@@ -232,7 +233,7 @@ async fn own_memory(careless: bool) -> KafkaResult<()> {
         }
         let mut counts = BTreeMap::<i32, u32>::new();
         read("orders", &[], async |consumer, order| {
-            // The offset is the number of the records before this one.
+            // The offset equals the number of earlier records in the partition.
             let before = if careless { 0 } else { u32::try_from(order.offset()).unwrap_or(0) };
             let count = counts.entry(order.partition()).or_insert(before);
             *count += 1;
@@ -244,7 +245,7 @@ async fn own_memory(careless: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// What another producer writes is there at once, and stays if the transaction is aborted.
+/// A record from a non-transactional producer is visible immediately and remains even if the transaction aborts.
 async fn outside_transaction(careless: bool) -> KafkaResult<()> {
     let producer = billing("billing")?;
     let invoices = if careless { careful_producer() } else { producer.clone() };
@@ -267,7 +268,7 @@ async fn outside_transaction(careless: bool) -> KafkaResult<()> {
     Ok(())
 }
 
-/// A mistake, the fault that shows it, and what is asked of the records.
+/// An application bug, the fault that exposes it, and the expected records.
 pub struct Mistake {
     pub name: &'static str,
     fault: &'static str,
@@ -355,7 +356,7 @@ impl Mistake {
     }
 }
 
-/// Not used by any of them: the blocking consumer has the same functions.
+/// Verifies at compile time that the blocking consumer has the same methods. No test calls this function.
 #[allow(dead_code, reason = "it shows that they compile")]
 fn blocking(consumer: &BaseConsumer) -> KafkaResult<()> {
     let mut list = TopicPartitionList::new();

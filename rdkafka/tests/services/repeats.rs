@@ -1,4 +1,4 @@
-//! A run of a service repeats, unless the service asks for something that the world does not decide.
+//! Tests that a service's run is deterministic unless the service depends on state outside the simulation.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;

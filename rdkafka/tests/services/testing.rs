@@ -1,4 +1,4 @@
-//! Property tests with `tribunal::testing`: what is drawn, and what an assertion says.
+//! Tests the scenario generators and assertion messages of `tribunal::testing`.
 
 use std::panic::catch_unwind;
 
@@ -32,7 +32,7 @@ fn simplest(strategy: impl Strategy<Value = DrawnScenario>) -> Scenario {
 fn hundreds_of_draws_are_good_scenarios_that_differ() {
     let drawn = draws(testing::scenarios(), 500);
     for scenario in &drawn {
-        // The text alone is the scenario, so that a file repeats its runs.
+        // The text must describe the scenario completely, so that a saved file reproduces its runs.
         let again = Scenario::read(&scenario.text, &scenario.file).unwrap_or_else(|mistake| panic!("{mistake}"));
         assert_eq!(again, *scenario);
     }
@@ -59,7 +59,7 @@ fn faults_fit_any_scenario() {
             assert!(drawn.faults.len() <= scenario.faults.len() + 4, "{name}");
         }
     }
-    // TOML refuses another `[[faults]]` after such a list.
+    // TOML does not allow a `[[faults]]` table after an inline `faults` array.
     let listed = orders().text + "\n[cluster.config]\n\"num.partitions\" = 2\n";
     let listed = format!("faults = [{{ at = \"5s\", crash = \"b1\" }}]\n{listed}");
     let listed = Scenario::read(&listed, "listed.toml").expect("it is right");
@@ -85,7 +85,7 @@ proptest! {
 }
 
 #[test]
-#[ignore = "thousands of runs: minutes"]
+#[ignore = "runs thousands of simulations, which takes minutes"]
 fn promises_hold_in_thousands_of_draws() {
     let drawn = draws(testing::scenarios(), 1_000).into_iter().chain(draws(testing::faults_for(&orders()), 300));
     let failed: Vec<String> = drawn
@@ -98,7 +98,7 @@ fn promises_hold_in_thousands_of_draws() {
     assert!(failed.is_empty(), "{} fail\n{}", failed.len(), failed.join("\n== "));
 }
 
-/// Only the leader has a record when it is acknowledged.
+/// Builds a scenario in which records are acknowledged while only the leader has them.
 fn careless() -> Scenario {
     let second = Duration::from_secs(1);
     let careless = Scenario::builder("careless")
@@ -131,7 +131,7 @@ fn an_assertion_prints_a_small_scenario_that_fails_and_its_command() {
     assert_eq!(std::fs::read_to_string(command).expect("the file is there").trim_end(), text);
 }
 
-/// A group reads no record of the second partition.
+/// A check that fails if the group consumes a record from the second partition.
 #[derive(Default)]
 struct OnePartition {
     reads: u64,

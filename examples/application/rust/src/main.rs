@@ -1,4 +1,4 @@
-//! Packs 200 orders, and commits after each ten. With the argument `careless` a commit that fails ends it.
+//! Packs 200 orders and commits after every ten. With the `careless` argument, a failed commit terminates the program.
 
 use std::collections::HashSet;
 use std::error::Error;
@@ -29,7 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .set("enable.auto.commit", "false")
         .create()?;
     consumer.subscribe(&["orders"])?;
-    // A second parcel for the same order would be a mistake of its own.
+    // Track the packed orders, because packing an order twice would be a separate bug.
     let mut packed = HashSet::new();
     let mut since_commit = 0;
     while packed.len() < 200 || since_commit > 0 {
@@ -43,8 +43,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         match consumer.commit_consumer_state(CommitMode::Sync) {
             Ok(()) => since_commit = 0,
             Err(error) if is_careless => return Err(error.into()),
-            // The group is being rebalanced. After the next polls it takes commits again, or somebody else packs from the last one on.
-            Err(error) => eprintln!("not committed: {error}"),
+            // The group is rebalancing. Commits succeed again after a few polls, or another member resumes from the last commit.
+            Err(error) => eprintln!("commit failed: {error}"),
         }
     }
     Ok(())

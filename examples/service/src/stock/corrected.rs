@@ -1,4 +1,4 @@
-//! The same without the mistake: orders are committed when their goods are reserved.
+//! The fixed stock service, which commits orders only after their goods are reserved.
 
 use rdkafka::consumer::{Consumer, StreamConsumer};
 use rdkafka::error::KafkaResult;
@@ -7,7 +7,7 @@ use rdkafka::producer::FutureProducer;
 use super::{client, next_orders, tell};
 
 // ANCHOR: reserve
-/// Reserves the goods of each order, and commits it behind that. The warehouse takes up to ten orders at once.
+/// Reserves the goods for each order and then commits its offset. The warehouse accepts up to ten orders at a time.
 pub async fn reserve(servers: String) -> KafkaResult<()> {
     let orders: StreamConsumer = client(&servers)
         .set("group.id", "stock")

@@ -1,4 +1,4 @@
-//! An answer to the exercise: look after your own has passed.
+//! A solution to the exercise. Read it after your own solution passes.
 
 use rdkafka::Message;
 use rdkafka::config::ClientConfig;
@@ -17,7 +17,7 @@ pub async fn pack(servers: String) -> KafkaResult<()> {
         let order = orders.recv().await?;
         let parcel = FutureRecord::to("parcels").key(order.key().unwrap_or_default()).payload("one book");
         producer.send(parcel, std::time::Duration::from_secs(30)).await.map_err(|(error, _)| error)?;
-        // First the parcel, then the commit: a crash between them packs twice.
+        // Write the parcel before committing. A crash between the two steps packs the order twice but never loses it.
         orders.commit_message(&order, CommitMode::Sync)?;
     }
 }
