@@ -1,21 +1,25 @@
-//! How a controller becomes active and stops being it; and what it holds back until it is committed.
+//! Controller failover, and the deferral of responses until commit.
+//!
+//! The controller that leads the metadata quorum becomes the active controller once it has applied every record written by earlier
+//! leaders. The controller returns to standby as soon as it loses the quorum leadership.
 //!
 //! ```text
-//!   Following ──leads the quorum──► Claiming ──has applied all below its epoch──► Active
-//!       ▲                              │                                             │
-//!       └───────────── stops leading ──┴─────────────────────────────────────────────┘
+//!   Following ──wins the election──► Claiming ──applies all earlier records──► Active
+//!       ▲                               │                                        │
+//!       └───────────── loses leadership ┴────────────────────────────────────────┘
 //! ```
 //!
-//! There are two images. The *committed* one follows the log, on every controller. The *written* one, which only the active
-//! controller has, also contains the decisions that are not committed yet. New decisions are based on the written one. When a
-//! controller stops being active it drops that image, and with it what was not committed. (Such records may still be committed if
-//! the next leader has them.)
+//! A controller keeps two metadata images. The *committed* image follows the committed log and exists on every controller. The
+//! *written* image exists only on the active controller and also includes uncommitted decisions. New decisions are based on the
+//! written image. When a controller is deactivated, it discards the written image and the uncommitted changes in it. The discarded
+//! records may still be committed if the next leader has them.
 //!
-//! Invariant: an answer is sent, and a fact is emitted, when everything it builds on is committed: facts before answers, and
-//! answers before observers learn of the commit. A fact is emitted once per cluster, by the active controller. If a commit is
-//! learned from another leader, its facts were emitted; a new active controller emits those of which it does not know that.
+//! Invariant: a response is sent, or an event is emitted, only after every record that it depends on is committed. The controller
+//! first emits the events, then sends the responses, and only then exposes the commit to observers. Each event is emitted once per
+//! cluster, by the active controller. If a controller learns of a commit from another leader, that leader has already emitted the
+//! events. A newly active controller emits any events that it cannot confirm were emitted.
 //!
-//! Called by: [`super::server`]. Source: Kafka's `QuorumController` (`claim`, `renounce`, `ControllerWriteEvent`).
+//! See Kafka's `QuorumController` (`claim`, `renounce` and `ControllerWriteEvent`).
 
 use std::mem;
 use std::sync::Arc;
@@ -42,34 +46,34 @@ use tribunal_model::time::{Timers, Trail};
 pub(super) enum Activation {
     #[default]
     Following,
-    /// It leads the quorum, and still has to apply the records of earlier leaders.
+    /// The controller leads the quorum but has not yet applied all records from earlier leaders.
     Claiming {
         epoch: LeaderEpoch,
         /// The offset of the epoch's first record.
         epoch_start: Offset,
     },
-    /// It is the active controller.
+    /// This controller is the active controller.
     Active { epoch: LeaderEpoch },
 }
 
-/// The answer and the records of a decision that is not committed yet. Source: Kafka's `DeferredEventQueue`.
+/// The records and deferred response of an uncommitted decision (compare Kafka's `DeferredEventQueue`).
 #[derive(Clone, Debug)]
 pub(super) struct PendingDecision {
-    /// The decision is committed when everything below this offset is.
+    /// The decision is committed when the high watermark reaches this offset.
     end: Offset,
     trail: Trail,
-    /// The offset of its first record.
+    /// The offset of the decision's first record.
     first: Offset,
     records: Vec<MetadataRecord>,
     reply: Option<DeferredReply>,
 }
 
-/// The answer to the request that a decision was made for.
+/// A response that is held back until the corresponding decision is committed.
 #[derive(Clone, Debug)]
 pub(super) struct DeferredReply {
     reply_to: ReplyTo,
     response: Response,
-    /// Replaces it if this controller stops being active before the commit.
+    /// The error response to send instead if this controller is deactivated before the commit.
     refusal: Response,
 }
 
@@ -85,8 +89,8 @@ impl Controller {
         matches!(self.role, Activation::Active { .. })
     }
 
-    /// The metadata as written so far, committed or not; on a controller that is not active, the committed metadata as far as it
-    /// knows.
+    /// Returns the latest metadata. The active controller includes uncommitted changes, whereas a standby controller returns only
+    /// the metadata that it knows to be committed.
     #[must_use]
     pub fn image(&self) -> &MetadataImage {
         if self.is_active() { &self.written } else { &self.committed }
@@ -103,9 +107,9 @@ impl Controller {
         self.handle_raft_news(cx);
     }
 
-    /// Handles the news of the Raft layer. To be called after every call to it.
+    /// Processes the pending notifications from the Raft layer. Call this method after every call into that layer.
     pub(super) fn handle_raft_news(&mut self, cx: &mut Context<'_>) {
-        // If the disk fails to store the snapshot, the process ends after this turn: trying again would not end.
+        // Write at most one snapshot. If the write fails, the process halts after this step, and retrying would loop forever.
         let mut has_written = false;
         loop {
             while let Some(news) = self.raft.take_news() {
@@ -116,7 +120,7 @@ impl Controller {
                     RaftNews::Committed(commit) => self.publish(commit, cx),
                 }
             }
-            // Only an image with every committed record may replace these records.
+            // A snapshot can replace the committed records only if the image includes all of them.
             if has_written || !self.raft.wants_snapshot() || self.applied < self.raft.committed() {
                 return;
             }
@@ -126,22 +130,23 @@ impl Controller {
         }
     }
 
-    /// Starts a session for every broker, because this controller does not know when they last sent a heartbeat.
+    /// Activates this controller. Every broker gets a fresh session, because the new controller does not know the time of each
+    /// broker's last heartbeat.
     fn become_active(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
-        assert!(self.pending.is_empty(), "a controller that was not active has no pending decisions");
+        assert!(self.pending.is_empty(), "a standby controller must not have pending decisions");
         self.role = Activation::Active { epoch };
         cx.emit(ControllerFact::ControllerActivated { epoch });
-        // The controller that decided these may have stopped before it emitted their facts.
+        // The previous controller may have stopped before emitting the events for these changes.
         let unemitted = mem::take(&mut self.unemitted);
         emit_facts(latest_facts_of(&unemitted, &self.committed), cx.trail(), cx);
         self.note_emitted(self.applied, cx);
-        // Everything below this epoch is committed by now, so no decision can build on a record that is lost.
+        // All records from earlier epochs are now committed, so no new decision can depend on a record that is later lost.
         self.written = Arc::new(MetadataImage::clone(&self.committed));
         for (broker, _) in self.committed.brokers() {
             self.sessions.begin(broker, cx);
         }
         self.schedule_tasks(cx);
-        // A new cluster. Its log begins with the levels of the features, so that no server needs them in its configuration
+        // Bootstrap a new cluster. The log starts with the feature levels, so that servers do not need them in their configuration
         // (KIP-778).
         if self.committed.features().next().is_none() {
             let mut records = features::bootstrap(&self.setup.variants);
@@ -150,7 +155,7 @@ impl Controller {
         }
     }
 
-    /// Drops what was not committed, and answers waiting requests with NOT_CONTROLLER.
+    /// Discards uncommitted state and fails the waiting requests with NOT_CONTROLLER.
     fn become_following(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
         let was_active = self.is_active();
         self.role = Activation::Following;
@@ -158,21 +163,21 @@ impl Controller {
             return;
         }
         let because = cx.emit(ControllerFact::ControllerDeactivated { epoch });
-        // What is not committed may be lost. If the next leader has it, it returns with the log.
+        // Uncommitted records may be lost. If the next leader has them, they are applied again from the log.
         self.written = Arc::default();
         self.sessions = Sessions::new(self.setup.config.broker_session_timeout);
         self.tasks = Timers::default();
-        // The outcome is unknown: the sender repeats the request to the next controller, which knows it by then
-        // (`QuorumController.renounce`).
+        // The outcome of these requests is unknown. Each sender retries against the next controller, which will know the outcome by
+        // then (`QuorumController.renounce`).
         for reply in mem::take(&mut self.pending).into_iter().filter_map(|pending| pending.reply) {
             cx.reply_released(reply.reply_to, reply.refusal, because);
         }
     }
 
-    /// Appends a decision's records to the log and applies them to the written image. Its facts and its answer wait for the
-    /// commit. A decision without records waits for the commit of those that it was based on.
+    /// Appends a decision's records to the log and applies them to the written image. The events and the response are deferred
+    /// until the records are committed. A decision without records waits until the records that it was based on are committed.
     pub(super) fn write(&mut self, records: Vec<MetadataRecord>, reply: Option<DeferredReply>, cx: &mut Context<'_>) {
-        // The offsets are known in advance, because only the active controller appends.
+        // The offsets are known in advance, because only the active controller appends records.
         let first = self.raft.next_offset();
         if !records.is_empty() {
             let image = Arc::make_mut(&mut self.written);
@@ -183,30 +188,32 @@ impl Controller {
         }
         let end = self.raft.next_offset();
         match reply {
-            // Everything that this decision was based on is committed, so it can be answered at once.
+            // The decision depends only on committed records, so respond immediately.
             Some(DeferredReply { reply_to, response, .. }) if end <= self.raft.committed() => cx.reply(reply_to, response),
             None if records.is_empty() => {}
             reply => self.pending.push_back(PendingDecision { end, trail: cx.trail(), first, records, reply }),
         }
     }
 
-    /// Handles a commit. The active controller emits the facts of its decisions, notes that it did, answers, and then lets the
-    /// observers know; the others only apply the records.
+    /// Handles an advance of the high watermark. The active controller emits the events for its decisions, records that it has
+    /// emitted them, sends the responses and then notifies the observers. Standby controllers only apply the records.
     fn publish(&mut self, commit: Commit, cx: &mut Context<'_>) {
         match self.role {
             Activation::Following => {
                 self.catch_up(commit.end, cx);
-                // The leader lets others learn of a commit only after it has emitted the facts.
+                // The leader exposes a commit only after emitting its events.
                 self.unemitted.clear();
                 self.note_emitted(self.applied, cx);
             }
             Activation::Claiming { epoch, epoch_start } => {
                 self.catch_up(commit.end, cx);
-                // Not before it has applied the records of all earlier leaders: a decision without them could contradict theirs.
+                // Wait until the records from all earlier leaders are applied, because a new decision could otherwise contradict an
+                // earlier decision.
                 if self.applied > epoch_start {
                     self.become_active(epoch, cx);
                 }
-                // After the facts of the activation: brokers and other controllers learn of the commit by these answers.
+                // Release the fetches only after emitting the activation events, because the fetch responses expose the commit to
+                // brokers and other controllers.
                 self.raft.release_fetches(commit.step, cx);
             }
             Activation::Active { .. } => self.publish_decisions(commit, cx),
@@ -224,12 +231,12 @@ impl Controller {
             replies.extend(done.reply);
             self.applied = done.end;
         }
-        // What follows the last decision are control records of the quorum.
+        // Any records after the last decision are quorum control records.
         if self.pending.is_empty() {
             self.applied = commit.end;
         }
-        // Before the answers: once other processes act on a decision, its facts must not be missing after a crash (see
-        // `emitted`).
+        // Record the emitted offset before responding. Once other processes act on a decision, its events must not be missing after
+        // a crash (see `emitted`).
         self.note_emitted(self.applied, cx);
         for DeferredReply { reply_to, response, .. } in replies {
             cx.reply_released(reply_to, response, commit.step);
@@ -237,7 +244,7 @@ impl Controller {
         self.raft.release_fetches(commit.step, cx);
     }
 
-    /// Applies the decisions of other controllers, up to `end`.
+    /// Applies the records written by other controllers, up to `end`.
     fn catch_up(&mut self, end: Offset, cx: &mut Context<'_>) {
         if self.applied >= end {
             return;
@@ -261,8 +268,8 @@ impl Controller {
         Ok(())
     }
 
-    /// Replaces the committed image by a snapshot, its own from before a restart or the leader's. The facts of either were
-    /// emitted.
+    /// Replaces the committed image with a snapshot, which was either written before a restart or fetched from the leader. In both
+    /// cases, the events for the snapshot's records have already been emitted.
     fn load_snapshot(&mut self, end: Offset, cx: &mut Context<'_>) {
         let Some((_, records)) = self.raft.snapshot(cx) else { return };
         let image = MetadataImage::from_snapshot(end, &records);
@@ -274,7 +281,7 @@ impl Controller {
         }
     }
 
-    /// The facts below `end` were emitted.
+    /// Records that the events for all offsets below `end` have been emitted.
     fn note_emitted(&mut self, end: Offset, cx: &mut Context<'_>) {
         if end > self.emitted_end {
             self.emitted_end = end;
@@ -288,8 +295,8 @@ impl Controller {
     }
 }
 
-/// Emits the facts of one decision, in their order of cause: the change of a broker or topic causes that of a partition, and that
-/// causes its election.
+/// Emits the events of one decision and links each event to its cause. A broker or topic change causes a partition change, which in
+/// turn causes a leader election.
 fn emit_facts(facts: Vec<ControllerFact>, trail: Trail, cx: &mut Context<'_>) {
     let (mut root, mut change) = (trail.cause, trail.cause);
     for fact in facts {

@@ -1,8 +1,9 @@
-//! Requests of operators, which have several items: each is decided by itself, and all are answered together.
+//! Shared handling for admin requests that contain multiple items.
 //!
-//! Invariant: a rejected item changes nothing, and is reported as [`ControllerFact::AdminRefused`].
+//! The controller evaluates each item independently and returns all results in one response after the accepted changes are
+//! committed. See Kafka's `ControllerApis`.
 //!
-//! Called by: the files of this folder that decide such requests. Source: Kafka's `ControllerApis`.
+//! Invariant: a rejected item changes nothing and is reported as [`ControllerFact::AdminRefused`].
 
 use tribunal_model::sorted::SortedSet;
 
@@ -16,17 +17,17 @@ use tribunal_model::event::{ControllerFact, PartitionFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicPartition};
 use tribunal_model::protocol::{ItemsDone, NamedPartition, Refusable, Response};
 
-/// The decision about one item of a request.
+/// The decision for one item of a request.
 #[derive(Debug)]
 pub(super) struct ItemDecision {
-    /// Its name as operators write it.
+    /// The name of the item, as an operator would write it.
     pub(super) name: String,
-    /// The records to write, or the error.
+    /// The records to write, or the error code if the item was rejected.
     pub(super) result: Result<Vec<MetadataRecord>, ErrorCode>,
 }
 
 impl Controller {
-    /// Writes the records of all items, and answers when they are committed.
+    /// Writes the records for all accepted items, and responds once those records are committed.
     pub(super) fn write_items(
         &mut self,
         items: Vec<ItemDecision>,
@@ -38,7 +39,7 @@ impl Controller {
         let mut records = Vec::new();
         let mut done = ItemsDone { error: None, items: Vec::with_capacity(items.len()) };
         for ItemDecision { name, result } in items {
-            // A rejected item does not hold up the others: each has its own error in the answer.
+            // Each item has its own error code in the response, so a rejected item does not block the other items.
             let error = result.map(|decided| records.extend(decided)).err();
             if let Some(code) = error {
                 cx.emit(ControllerFact::AdminRefused { code });
@@ -50,7 +51,7 @@ impl Controller {
 }
 
 impl<'a> Basis<'a> {
-    /// A partition by its name. Errors: UNKNOWN_TOPIC_OR_PARTITION.
+    /// Looks up a partition by topic name and index. Returns UNKNOWN_TOPIC_OR_PARTITION if the partition does not exist.
     pub(super) fn named_partition(&self, name: &NamedPartition) -> Result<(TopicPartition, &'a PartitionFacts), ErrorCode> {
         let topic = self.image.topic_by_name(&name.topic).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let partition = TopicPartition::new(topic.id, name.partition);
@@ -58,14 +59,14 @@ impl<'a> Basis<'a> {
         Ok((partition, facts))
     }
 
-    /// The partition with the name of its topic.
+    /// Resolves a partition's topic ID to the topic name.
     pub(super) fn name_of(&self, partition: TopicPartition) -> Option<NamedPartition> {
         let topic = self.image.topic(partition.topic)?.name.clone();
         Some(NamedPartition { topic, partition: partition.partition })
     }
 
-    /// The replicas that an operator named for a partition. Errors: INVALID_REPLICA_ASSIGNMENT if there are none, one is named
-    /// twice, or a broker is not registered.
+    /// Validates a replica list supplied by an operator. Returns INVALID_REPLICA_ASSIGNMENT if the list is empty, contains a
+    /// duplicate or includes an unregistered broker.
     pub(super) fn assignable(&self, replicas: &[BrokerId]) -> Result<BrokerSet, ErrorCode> {
         let distinct: SortedSet<&BrokerId> = replicas.iter().collect();
         let are_registered = replicas.iter().all(|broker| self.image.broker(*broker).is_some());

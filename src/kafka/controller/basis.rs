@@ -1,26 +1,25 @@
-//! What decisions are based on: the metadata as written so far, and the controller's configuration.
-//!
-//! Called by: every `decide` of this folder.
+//! The inputs to every controller decision: the latest metadata and the controller's configuration.
 
 use super::image::MetadataImage;
 use super::setup::ControllerSetup;
 use tribunal_model::config::{TopicConfig, Variants};
 
-/// The inputs of a decision besides the request.
+/// The state that a decision depends on, apart from the request itself.
 #[derive(Clone, Copy)]
 pub(super) struct Basis<'a> {
-    /// Everything written, committed or not.
+    /// The latest metadata, including uncommitted changes.
     pub(super) image: &'a MetadataImage,
     pub(super) setup: &'a ControllerSetup,
 }
 
 impl Basis<'_> {
-    /// Which historical versions of Kafka's rules apply: features by the metadata, the others as configured.
+    /// Returns the behavior variants in effect. Variants that are features come from the metadata, and all others come from the
+    /// configuration.
     pub(super) fn variants(&self) -> Variants {
         self.image.variants(self.setup.variants)
     }
 
-    /// The configuration of a topic without settings of its own.
+    /// Returns the configuration of a topic that has no overrides.
     pub(super) fn topic_defaults(&self) -> TopicConfig {
         self.image.topic_defaults(&self.setup.topic_defaults, None)
     }

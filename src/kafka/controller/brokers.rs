@@ -1,21 +1,24 @@
-//! The life of a broker: registration, heartbeats, fencing, controlled shutdown.
+//! The broker lifecycle: registration, heartbeats, fencing and controlled shutdown.
 //!
-//! The states of a broker: *fenced* (registered, not alive) becomes *unfenced* when it has applied the metadata up to its own
-//! registration, and fenced again when its session ends. An unfenced broker that wants to stop goes through *controlled
-//! shutdown*, where it loses its leaderships, and then may stop.
+//! A broker registers with the controller at startup and then sends periodic heartbeats to keep its session alive. A newly
+//! registered broker is *fenced*, which means that it is not considered alive. The controller *unfences* the broker once it has
+//! applied the metadata up to its own registration record, and fences it again if its session expires. An unfenced broker that
+//! wants to stop first goes through *controlled shutdown*, during which the controller moves its partition leadership to other
+//! brokers.
 //!
-//! After a clean shutdown a broker registers with the epoch of its former registration. If it does not, or with another epoch, it
-//! may have lost records that were not flushed: it leaves every ISR and every set of eligible replicas (KIP-966).
+//! After a clean shutdown, a broker includes its previous broker epoch in the new registration. If that epoch is missing or does
+//! not match, the broker may have lost unflushed records. The controller then removes the broker from every ISR and from every set
+//! of eligible leader replicas (KIP-966).
 //!
-//! Invariant: while the session of one incarnation lasts, no other incarnation of that broker can register. A fenced broker leads
-//! no partition and is in no ISR (except as its last member, if eligible leader replicas are off).
+//! Invariant: while a broker's session is valid, no other incarnation of that broker can register, unless the broker is in
+//! controlled shutdown. A fenced broker leads no partition and belongs to no ISR, except that it remains the last ISR member if
+//! eligible leader replicas are disabled.
 //!
-//! Called by: [`super::server`]. Source: KIP-631, KIP-841, KIP-903, KIP-966; Kafka's `ClusterControlManager`,
-//! `BrokerHeartbeatManager`.
+//! See KIP-631, KIP-841, KIP-903 and KIP-966, and Kafka's `ClusterControlManager` and `BrokerHeartbeatManager`.
 //!
-//! Kafka differs: if the same incarnation registers again, nothing has changed here and no record is written.
+//! Kafka differs: the simulated controller writes no record when the same incarnation registers again, because nothing has changed.
 //!
-//! Not modelled: endpoints, features and log directories of a registration; unregistering.
+//! The simulator does not model the endpoints, features and log directories in a registration, or unregistering a broker.
 
 use super::Controller;
 use super::activation::DeferredReply;
@@ -53,7 +56,7 @@ impl Handler<BrokerRegistrationRequest> for Controller {
 
 impl Handler<BrokerHeartbeatRequest> for Controller {
     fn handle(&mut self, request: BrokerHeartbeatRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        // First, so that the broker's next state is decided without the lost replicas.
+        // Handle offline replicas first, so that the broker's next state is computed without them.
         let lost = decide_offline_replicas(&self.basis(), &request);
         self.write(lost, None, cx);
         match decide_heartbeat(&self.basis(), &self.sessions, &request) {
@@ -63,8 +66,8 @@ impl Handler<BrokerHeartbeatRequest> for Controller {
                 cx.reply(reply_to, refusal.into());
             }
             Ok((records, response, state)) => {
-                // Only here: a heartbeat of an earlier registration, refused above, must not prolong the session of the present
-                // one.
+                // Extend the session only for a valid heartbeat. A heartbeat with a stale broker epoch must not extend the current
+                // registration's session.
                 self.sessions.record_heartbeat(request.broker, request.current_metadata_offset, cx);
                 let has_new_changes = !records.is_empty();
                 self.write(records, Some(DeferredReply::new(&request, reply_to, response)), cx);
@@ -77,6 +80,8 @@ impl Handler<BrokerHeartbeatRequest> for Controller {
 }
 
 impl Controller {
+    /// Fences every broker whose session has expired.
+    ///
     /// Tests: `tests/machines/golden/controller/a_silent_broker_is_fenced.script`.
     pub(super) fn fence_silent_brokers(&mut self, cx: &mut Context<'_>) {
         while let Some(broker) = self.sessions.pop_expired(cx) {
@@ -86,9 +91,10 @@ impl Controller {
     }
 }
 
-/// Decides about a registration. `next` is the offset that its record will get: the broker epoch, which is the answer.
+/// Evaluates a registration request. `next` is the offset that the registration record will receive, and that offset becomes the
+/// broker epoch.
 ///
-/// Errors: DUPLICATE_BROKER_REGISTRATION while the session of another incarnation lasts, unless that one is shutting down.
+/// Returns DUPLICATE_BROKER_REGISTRATION if another incarnation has a valid session and is not shutting down.
 fn decide_registration(
     basis: &Basis<'_>,
     sessions: &Sessions,
@@ -99,33 +105,34 @@ fn decide_registration(
     let BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch, ref rack } = *request;
     let mut unclean = false;
     if let Some(old) = basis.image.broker(broker) {
-        // The request was repeated because its answer was lost.
+        // The broker retried the request because the response was lost.
         if old.incarnation == incarnation {
             return Ok((Vec::new(), old.epoch));
         }
-        // Two running processes may have the same broker id by mistake. Only the end of the session shows that the former one is
-        // gone.
-        // A broker in controlled shutdown has announced its end, so its successor may register at once (KAFKA-19047).
+        // Two running processes may be misconfigured with the same broker ID, and only session expiry shows that the earlier
+        // process is gone. However, a broker in controlled shutdown has announced that it is stopping, so its next incarnation may
+        // register immediately (KAFKA-19047).
         if sessions.is_valid(broker, now) && !old.in_controlled_shutdown {
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
-        // Only a clean shutdown stores the broker epoch. Without it, unflushed records may be lost (KIP-966).
+        // A broker stores its epoch only on a clean shutdown. If the epoch is missing, the broker may have lost unflushed records
+        // (KIP-966).
         unclean = basis.variants().elr.is_on() && previous_broker_epoch != Some(old.epoch);
     }
     let (epoch, rack) = (BrokerEpoch(next.0), rack.clone());
     let (fenced, in_controlled_shutdown) = (true, false);
     let record = BrokerRegistered { broker, incarnation, epoch, rack, unclean, fenced, in_controlled_shutdown };
-    // The broker epoch is the offset of this record, so it has to be the first one.
+    // The registration record must come first, because its offset is the broker epoch.
     let mut records = vec![MetadataRecord::RegisterBroker(record)];
-    // The new incarnation starts fenced, and does not inherit the leaderships and ISR memberships of the old one.
+    // The new incarnation starts fenced and does not inherit the previous incarnation's leadership or ISR membership.
     records.extend(if unclean { decide_unclean_shutdown(basis, broker) } else { decide_fenced_partitions(basis, broker) });
     Ok((records, epoch))
 }
 
-/// Removes the replicas that the broker reports on a failed disk, if it had not reported them before.
+/// Marks replicas as offline when a heartbeat first reports that their disk has failed.
 fn decide_offline_replicas(basis: &Basis<'_>, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
     let BrokerHeartbeatRequest { broker, epoch, ref offline_replicas, .. } = *request;
-    // An earlier registration reports the disks of a process that has ended.
+    // Ignore a stale broker epoch, because such a heartbeat describes the disks of a process that has already exited.
     let Some(known) = basis.image.broker(broker).filter(|known| known.epoch == epoch) else { return Vec::new() };
     let is_new = |partition: &TopicPartition| !known.offline.contains(partition);
     let mut lost: Vec<TopicPartition> = offline_replicas.iter().copied().filter(is_new).collect();
@@ -141,20 +148,20 @@ fn decide_offline_replicas(basis: &Basis<'_>, request: &BrokerHeartbeatRequest) 
     records
 }
 
-/// The state of a broker after a heartbeat. Source: Kafka's `BrokerControlState`.
+/// The state of a broker after a heartbeat (Kafka's `BrokerControlState`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum BrokerState {
     Fenced,
     Unfenced,
-    /// Alive, and losing its leaderships.
+    /// The broker is still alive, and its leadership is being moved to other brokers.
     ControlledShutdown,
-    /// It may stop.
+    /// The broker may now shut down.
     ShutdownNow,
 }
 
-/// Decides about a heartbeat: the records, the answer, and the broker's new state.
+/// Evaluates a heartbeat and returns the records to write, the response and the broker's new state.
 ///
-/// Errors: STALE_BROKER_EPOCH if the broker is not registered, or with another epoch (as in Kafka).
+/// As in Kafka, the result is STALE_BROKER_EPOCH if the broker is not registered or is registered with a different epoch.
 fn decide_heartbeat(
     basis: &Basis<'_>,
     sessions: &Sessions,
@@ -164,7 +171,7 @@ fn decide_heartbeat(
     let broker = present.ok_or(ErrorCode::StaleBrokerEpoch)?;
     let is_caught_up = has_caught_up(broker, request.current_metadata_offset);
     let next = next_state(basis.image, sessions, request, broker);
-    // Only a change of the state is written: most heartbeats need no record.
+    // Only state changes are written to the log, so most heartbeats produce no record.
     let records = match next {
         BrokerState::Fenced | BrokerState::ShutdownNow if !broker.fenced => decide_fencing(basis, request.broker),
         BrokerState::Unfenced if broker.fenced => decide_unfencing(basis, request.broker, broker),
@@ -176,8 +183,8 @@ fn decide_heartbeat(
     Ok((records, BrokerHeartbeatResponse { error: None, is_caught_up, is_fenced, should_shut_down }, next))
 }
 
-/// A broker may be unfenced when it has applied the record of its own registration: before, it would act on metadata from before
-/// its restart.
+/// Returns whether a broker has applied its own registration record and can therefore be unfenced. Until then, the broker would act
+/// on metadata from before its restart.
 fn has_caught_up(broker: &BrokerImage, metadata_end: Offset) -> bool {
     metadata_end.0 > broker.epoch.0
 }
@@ -185,7 +192,7 @@ fn has_caught_up(broker: &BrokerImage, metadata_end: Offset) -> bool {
 fn next_state(image: &MetadataImage, sessions: &Sessions, request: &BrokerHeartbeatRequest, broker: &BrokerImage) -> BrokerState {
     if broker.fenced {
         return match (request.want_shut_down, request.want_fence) {
-            // It leads nothing, so there is nothing to wait for.
+            // A fenced broker leads no partitions, so it can shut down immediately.
             (true, _) => BrokerState::ShutdownNow,
             (false, true) => BrokerState::Fenced,
             (false, false) if has_caught_up(broker, request.current_metadata_offset) => BrokerState::Unfenced,
@@ -193,22 +200,22 @@ fn next_state(image: &MetadataImage, sessions: &Sessions, request: &BrokerHeartb
         };
     }
     if broker.in_controlled_shutdown {
-        // Until the other brokers have applied the changes of leaders, they would send clients back to this one.
+        // Until the other brokers have applied the leader changes, they would keep directing clients to this broker.
         let may_leave = !image.leads_anything(request.broker) && sessions.may_leave(request.broker, image.active());
         return if may_leave { BrokerState::ShutdownNow } else { BrokerState::ControlledShutdown };
     }
     match (request.want_fence, request.want_shut_down) {
         (true, true) => BrokerState::ShutdownNow,
         (true, false) => BrokerState::Fenced,
-        // Its leaderships are moved first, so that clients do not lose a leader without a successor (KIP-631).
+        // Move the broker's leadership first, so that clients have a new leader before the broker stops (KIP-631).
         (false, true) if image.leads_anything(request.broker) => BrokerState::ControlledShutdown,
         (false, true) => BrokerState::ShutdownNow,
         (false, false) => BrokerState::Unfenced,
     }
 }
 
-/// Fences a broker: it loses its leaderships and leaves every ISR (except as the last member, if eligible leader replicas are
-/// off).
+/// Fences a broker, which revokes its leadership and removes it from every ISR. If eligible leader replicas are disabled, the last
+/// member of an ISR is not removed.
 fn decide_fencing(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
     let Some(present) = basis.image.broker(broker).filter(|broker| !broker.fenced) else { return Vec::new() };
     let in_controlled_shutdown = present.in_controlled_shutdown;
@@ -218,8 +225,8 @@ fn decide_fencing(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
     records
 }
 
-/// A heartbeat that was on its way for long may come after the shutdown of its broker. The shutdown stays noted then: nobody may take the
-/// broker into an ISR before it has registered again.
+/// Unfences a broker. A delayed heartbeat can arrive after the broker has shut down, so the controlled shutdown flag is preserved.
+/// The flag keeps the broker out of every ISR until it registers again.
 fn decide_unfencing(basis: &Basis<'_>, broker: BrokerId, present: &BrokerImage) -> Vec<MetadataRecord> {
     let in_controlled_shutdown = present.in_controlled_shutdown;
     let change = RegistrationChange { broker, epoch: present.epoch, fenced: false, in_controlled_shutdown };
@@ -228,7 +235,8 @@ fn decide_unfencing(basis: &Basis<'_>, broker: BrokerId, present: &BrokerImage) 
     records
 }
 
-/// Takes the leaderships from a broker in controlled shutdown; repeated with each of its heartbeats until none is left.
+/// Moves leadership away from a broker in controlled shutdown. This function runs on every heartbeat until the broker leads no
+/// partitions.
 fn decide_shutdown(basis: &Basis<'_>, broker: BrokerId, present: &BrokerImage) -> Vec<MetadataRecord> {
     let mut records = Vec::new();
     if !present.in_controlled_shutdown {

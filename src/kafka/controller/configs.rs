@@ -1,14 +1,15 @@
-//! Dynamic configuration of topics, of one broker, of all brokers (KIP-226), and of groups (KIP-848).
+//! Dynamic configuration of topics, brokers (KIP-226) and consumer groups (KIP-848).
 //!
-//! Rules: the changes of one resource are applied together or not at all. Topics accept their own keys. Brokers accept the keys
-//! that Kafka can change without a restart; of those modelled here these are the defaults of topics. Keys of Kafka's without
-//! effect here are accepted and stored. A change of `min.insync.replicas` clears the eligible replicas of the partitions that
-//! it concerns.
+//! An operator changes configuration with an IncrementalAlterConfigs request (KIP-339). The controller validates the changes and
+//! writes one metadata record per key. The changes to a single resource are applied atomically.
 //!
-//! Called by: [`super::server`], [`super::topics`] for a new topic's. Source: KIP-339; Kafka's `ConfigurationControlManager`,
-//! `ControllerConfigurationValidator`, `DynamicBrokerConfig`.
+//! Topics accept topic-level keys. Brokers accept only the keys that Kafka can change without a restart, which in the simulator are
+//! mainly the topic defaults. Valid Kafka keys that have no effect in the simulator are still accepted and stored. Changing
+//! `min.insync.replicas` clears the eligible leader replicas of the affected partitions.
 //!
-//! Not modelled: appending to and subtracting from lists, policies, configurations of clients.
+//! See Kafka's `ConfigurationControlManager`, `ControllerConfigurationValidator` and `DynamicBrokerConfig`.
+//!
+//! The simulator does not model the append and subtract operations on lists, policies or client configurations.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -26,8 +27,8 @@ use tribunal_model::protocol::{ConfigChange, ConfigResource, IncrementalAlterCon
 
 const MIN_ISR: &str = "min.insync.replicas";
 
-/// Keys that a broker can change without a restart: Kafka's `LogCleaner.RECONFIGURABLE_CONFIGS` and `QuotaConfig`, as far as they
-/// have an effect here.
+/// The broker keys that can be changed without a restart. The list contains the keys from Kafka's
+/// `LogCleaner.RECONFIGURABLE_CONFIGS` and `QuotaConfig` that the simulator models.
 const DYNAMIC: [&str; 5] = [
     "follower.replication.throttled.rate",
     "log.cleaner.backoff.ms",
@@ -49,21 +50,21 @@ impl Handler<IncrementalAlterConfigsRequest> for Controller {
     }
 }
 
-/// Decides about all changes of a resource together.
+/// Accepts or rejects all changes to each resource as a unit.
 ///
-/// Errors: UNKNOWN_TOPIC_OR_PARTITION, BROKER_ID_NOT_REGISTERED, INVALID_CONFIG for a key that Kafka does not know or a value that
-/// it does not take (under `elr` also for one broker's own `min.insync.replicas`, and for removing the cluster's), INVALID_REQUEST
-/// for a broker's key that takes a restart, and for a key that is named twice.
+/// An unknown resource causes UNKNOWN_TOPIC_OR_PARTITION or BROKER_ID_NOT_REGISTERED. An unknown key or an invalid value causes
+/// INVALID_CONFIG. With `elr` enabled, setting `min.insync.replicas` on a single broker or removing its cluster-wide value also
+/// causes INVALID_CONFIG. A duplicate key or a broker key that requires a restart causes INVALID_REQUEST.
 pub(super) fn decide_changes(basis: &Basis<'_>, request: &IncrementalAlterConfigsRequest) -> Vec<ItemDecision> {
     let mut refused: SortedMap<&ConfigResource, ErrorCode> = SortedMap::new();
     for (index, change) in request.changes.iter().enumerate() {
         let before = request.changes.iter().take(index);
-        // It is not clear which of two values is meant (`ConfigAdminManager.preprocess`).
+        // A request that sets the same key twice is ambiguous (`ConfigAdminManager.preprocess`).
         let is_second = before.into_iter().any(|other| other.resource == change.resource && other.key == change.key);
         let valid = if is_second { Err(ErrorCode::InvalidRequest) } else { validate_change(basis, change) };
         if let Err(code) = valid {
-            // One invalid change refuses all changes of the resource: half of them could be a configuration that was never
-            // intended.
+            // One invalid change rejects all changes to the resource, because a partial update could produce an unintended
+            // configuration.
             refused.entry(&change.resource).or_insert(code);
         }
     }
@@ -87,14 +88,14 @@ fn validate_change(basis: &Basis<'_>, change: &ConfigChange) -> Result<(), Error
         }
         ConfigResource::Broker(broker) => {
             basis.image.broker(*broker).ok_or(ErrorCode::BrokerIdNotRegistered)?;
-            // The controller derives the eligible replicas from one value for the whole cluster, which a broker's own would
-            // contradict (KIP-966).
+            // The controller computes eligible leader replicas from the cluster-wide value, so a per-broker override would conflict
+            // with that computation (KIP-966).
             if key == MIN_ISR && basis.variants().elr.is_on() {
                 return Err(ErrorCode::InvalidConfig);
             }
             validate_server_key(basis, key, value.as_deref())
         }
-        // Eligible leader replicas depend on the cluster's value, so it must not be removed.
+        // Eligible leader replicas depend on the cluster-wide value, so that value cannot be removed.
         ConfigResource::Cluster if key == MIN_ISR && value.is_none() && basis.variants().elr.is_on() => {
             Err(ErrorCode::InvalidConfig)
         }
@@ -103,7 +104,7 @@ fn validate_change(basis: &Basis<'_>, change: &ConfigChange) -> Result<(), Error
     }
 }
 
-/// Kafka differs: it has bounds for the values, as `group.consumer.min.session.timeout.ms`.
+/// Kafka differs: Kafka also enforces bounds on these values, such as `group.consumer.min.session.timeout.ms`.
 fn validate_group_key(key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     if known::GROUP.contains(&key) {
         return Ok(());
@@ -112,23 +113,24 @@ fn validate_group_key(key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     if GroupTimings::KEYS.contains(&key) && is_valid { Ok(()) } else { Err(ErrorCode::InvalidConfig) }
 }
 
-/// Checks the configuration of a new topic. Errors: INVALID_CONFIG.
+/// Validates the configuration of a new topic. Returns INVALID_CONFIG if a key or value is invalid.
 pub(super) fn validate_topic_config(defaults: &TopicConfig, config: &[(String, String)]) -> Result<(), ErrorCode> {
     let mut effective = defaults.clone();
     config.iter().try_for_each(|(key, value)| validate_topic_key(&mut effective, key, Some(value)))
 }
 
-/// The key has to be one of Kafka's, modelled or not; the value of a modelled key has to be valid.
+/// Checks that `key` is a Kafka topic key. The value is validated only if the simulator models the key.
 fn validate_topic_key(config: &mut TopicConfig, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
-    // What is removed need not be known: another release may have set it.
+    // Any key can be removed, because a different release may have set a key that this release does not recognize.
     let Some(value) = value else { return Ok(()) };
-    // Brokers have no tiered storage, and Kafka refuses such a topic then (`LogConfig.validateRemoteStorageOnlyIfSystemEnabled`).
+    // Simulated brokers have no tiered storage, and Kafka rejects this setting when tiered storage is disabled
+    // (`LogConfig.validateRemoteStorageOnlyIfSystemEnabled`).
     if key == "remote.storage.enable" && value == "true" {
         return Err(ErrorCode::InvalidConfig);
     }
     match config.set(key, value) {
         Ok(()) => {}
-        // A key of Kafka's that has no effect here.
+        // The key is valid in Kafka but has no effect in the simulator.
         Err(ConfigError::UnknownKey(key)) if known::TOPIC.contains(&key.as_str()) => {}
         Err(ConfigError::UnknownKey(_) | ConfigError::BadValue { .. }) => return Err(ErrorCode::InvalidConfig),
     }
@@ -137,12 +139,12 @@ fn validate_topic_key(config: &mut TopicConfig, key: &str, value: Option<&str>) 
 
 fn validate_server_key(basis: &Basis<'_>, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     match Owner::Broker.lookup(key) {
-        // It has no effect here, so any value is stored.
+        // The key has no effect in the simulator, so any value is accepted.
         Lookup::Known => Ok(()),
         Lookup::Modelled(own) if DYNAMIC.contains(&own.name) => validate_own(basis, key, value),
-        // The running broker would ignore the value until its restart.
+        // A running broker would ignore the new value until it restarts.
         Lookup::Modelled(_) => Err(ErrorCode::InvalidRequest),
-        // As in Kafka, where a plug-in may have keys of its own.
+        // Kafka accepts unknown broker keys, because plugins can define their own keys.
         Lookup::Unknown(_) => Ok(()),
         Lookup::TopicDefault(synonym) => validate_topic_default(basis, synonym, value),
     }
@@ -158,7 +160,7 @@ fn validate_topic_default(basis: &Basis<'_>, synonym: &Synonym, value: Option<&s
     let Some(value) = value else { return Ok(()) };
     let mut config = basis.topic_defaults();
     set_topic_default(&mut config, synonym.server, value).map_err(|_| ErrorCode::InvalidConfig)?;
-    // The range is in the unit of the topic's key, this value in that of the server's.
+    // Skip the range check if the broker key and the topic key use different units.
     if synonym.factor > 1 {
         return Ok(());
     }

@@ -1,36 +1,38 @@
-//! The changes of partitions when a broker is fenced, returns, returns without its page cache, or loses a disk.
+//! Updates partitions when a broker is fenced, is unfenced, restarts after an unclean shutdown or loses a disk.
 //!
-//! Invariant: afterwards the broker leads no partition that it may not lead, and is in no ISR that it may not be in, except as
-//! the last member if eligible leader replicas are off.
+//! When a broker becomes unavailable, the controller removes it from each affected ISR and elects new leaders for the partitions
+//! that it led. When the broker is unfenced, the controller tries to elect it as the leader of partitions that have no leader.
 //!
-//! Called by: [`super::brokers`]. Source: Kafka's `ReplicationControlManager` (`handleBrokerFenced`, `handleBrokerUnfenced`,
-//! `handleBrokerInControlledShutdown`, `handleUncleanBrokerShutdown`, `handleDirectoriesOffline`); KIP-841, KIP-858, KIP-966.
+//! Invariant: after these changes, an unavailable replica is neither a leader nor an ISR member. The only exception is the last
+//! member of an ISR, which stays in the ISR if eligible leader replicas are disabled.
+//!
+//! See KIP-841, KIP-858 and KIP-966, and Kafka's `ReplicationControlManager` (`handleBrokerFenced`, `handleBrokerUnfenced`,
+//! `handleBrokerInControlledShutdown`, `handleUncleanBrokerShutdown` and `handleDirectoriesOffline`).
 
 use super::basis::Basis;
 use super::elections::{Electorate, WantedState};
 use super::records::MetadataRecord;
 use tribunal_model::ids::{BrokerId, TopicPartition};
 
-/// `broker` must neither lead nor be in sync.
+/// Removes `broker` from every ISR and elects new leaders for the partitions that it leads.
 pub(super) fn decide_fenced_partitions(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
     let partitions = basis.image.partitions_with_member(broker);
     decide(basis, Electorate::new(basis).without(broker), partitions, Some(broker))
 }
 
-/// `broker` returns from an unclean shutdown and may have lost records that were not flushed: it is neither in sync nor eligible
-/// (KIP-966).
+/// Removes `broker` from every ISR and ELR after an unclean shutdown, because the broker may have lost unflushed records (KIP-966).
 pub(super) fn decide_unclean_shutdown(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
     let partitions = basis.image.partitions_with_member(broker);
     decide(basis, Electorate::new(basis).after_unclean_shutdown(broker), partitions, Some(broker))
 }
 
-/// `broker` may lead again: it may become the leader of partitions that have none.
+/// Tries to elect the newly unfenced `broker` as the leader of partitions that have no leader.
 pub(super) fn decide_unfenced_partitions(basis: &Basis<'_>, broker: BrokerId) -> Vec<MetadataRecord> {
-    // It joins no ISR by this. The leader proposes it when it has caught up (KIP-497).
+    // Unfencing does not add the broker to any ISR. Each leader proposes the addition once the broker has caught up (KIP-497).
     decide(basis, Electorate::new(basis).with(broker), basis.image.leaderless(), None)
 }
 
-/// The replicas of these partitions on `broker` are on a disk that failed.
+/// Removes `broker` from the leadership and ISR of the partitions in `lost`, whose replicas are on a failed disk.
 pub(super) fn decide_offline_partitions(basis: &Basis<'_>, broker: BrokerId, lost: &[TopicPartition]) -> Vec<MetadataRecord> {
     decide(basis, Electorate::new(basis).without(broker), lost.iter().copied(), Some(broker))
 }
@@ -45,8 +47,8 @@ fn decide(
     for partition in partitions {
         let Some(facts) = basis.image.partition(partition) else { continue };
         let isr = gone.map_or(facts.isr, |broker| facts.isr.without(broker));
-        // `unclean.leader.election.enable` of the topic decides whether a replica that may lack records can lead when no other is
-        // left.
+        // The topic's `unclean.leader.election.enable` setting determines whether an out-of-sync replica can be elected as a last
+        // resort.
         let election = electorate.usual_election(partition.topic);
         let change = electorate.change(partition, facts, WantedState { isr, ..WantedState::same(facts) }, election);
         records.extend(change.map(MetadataRecord::PartitionChange));

@@ -1,16 +1,18 @@
-//! Leader election, and the rules that every change of a partition follows.
+//! Partition leader election, and the rules that apply to every partition change.
 //!
-//! Rules: the leader is elected from the ISR, among the active brokers, in the order of the assignment, so the preferred leader
-//! comes first; a present leader stays if it may. If the ISR is empty, an eligible replica leads (KIP-966), and without eligible
-//! replicas the last known leader; either is then the whole ISR. Only if all of these fail and the topic allows it, any active
-//! replica leads, and is the whole ISR (an unclean election). A change of the leader raises the leader epoch; every change raises
-//! the partition epoch. If eligible leader replicas are off, the last member of an ISR is never removed. A reassignment that a
-//! change completes is completed in the same record.
+//! The controller keeps the current leader if that broker can still lead. Otherwise, the controller elects the first active ISR
+//! member in assignment order, which puts the preferred leader first. If the ISR is empty, the controller elects an eligible leader
+//! replica (KIP-966), or the last known leader if there are no eligible replicas. As a last resort, the controller elects any
+//! active replica if the topic allows unclean elections. A leader elected from outside the ISR becomes the only member of the new
+//! ISR.
 //!
-//! Called by: everything that changes a partition: [`super::departures`], [`super::partitions`], [`super::reassignment`],
-//! [`super::rebalance`]. Source: Kafka's `PartitionChangeBuilder`; KIP-497, KIP-966.
+//! Every partition change increments the partition epoch, and a leader change also increments the leader epoch. If eligible leader
+//! replicas are disabled, the last member of an ISR is never removed. If a change allows a reassignment to finish, the same record
+//! completes the reassignment.
 //!
-//! Not modelled: leader recovery state (KIP-704).
+//! See KIP-497, KIP-966 and Kafka's `PartitionChangeBuilder`.
+//!
+//! The simulator does not model the leader recovery state (KIP-704).
 
 use super::basis::Basis;
 use super::elr::{self, ElrRule};
@@ -20,30 +22,30 @@ use tribunal_model::config::{IsrShrinkEpoch, ReassignmentEnd, TopicConfig, Varia
 use tribunal_model::event::PartitionFacts;
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
 
-/// The wanted state of a partition.
+/// The target state of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WantedState {
     pub(super) isr: BrokerSet,
-    /// The replicas, the preferred leader first.
+    /// The assigned replicas, starting with the preferred leader.
     pub(super) replicas: Vec<BrokerId>,
-    /// The replicas that a reassignment adds.
+    /// The replicas being added by a reassignment.
     pub(super) adding: BrokerSet,
-    /// The replicas that a reassignment removes.
+    /// The replicas being removed by a reassignment.
     pub(super) removing: BrokerSet,
 }
 
-/// The kind of an election.
+/// The type of a partition leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ElectionKind {
-    /// The present leader stays if it may.
+    /// Keeps the current leader if possible.
     Any,
-    /// The preferred leader is elected if it may lead.
+    /// Elects the preferred leader if possible.
     Preferred,
-    /// A replica outside the ISR may be elected if there is no other.
+    /// Allows a replica outside the ISR to be elected if no other candidate exists.
     Unclean,
 }
 
-/// The brokers that may lead, and the rules for electing them.
+/// The brokers that can be elected as leaders, together with the election rules.
 pub(super) struct Electorate<'a> {
     image: &'a MetadataImage,
     topic_defaults: TopicConfig,
@@ -51,11 +53,11 @@ pub(super) struct Electorate<'a> {
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
-    /// The rules of the last topic: partitions come in the order of topics.
+    /// The cached rules of the most recently used topic. One entry is enough because partitions are processed in topic order.
     latest: Option<(TopicId, TopicRule)>,
 }
 
-/// The configuration of a topic that concerns elections.
+/// The topic settings that affect elections.
 #[derive(Clone, Copy, Debug)]
 struct TopicRule {
     unclean: bool,
@@ -63,14 +65,14 @@ struct TopicRule {
 }
 
 impl WantedState {
-    /// The partition without a change.
+    /// Returns a target state that matches the partition's current state.
     pub(super) fn same(facts: &PartitionFacts) -> Self {
         Self { isr: facts.isr, replicas: facts.replicas.clone(), adding: facts.adding, removing: facts.removing }
     }
 
-    /// Completes a reassignment whose new replicas are all in sync: removes the old ones. If fewer replicas remain than there
-    /// were, all that remain have to be in sync; otherwise a partition with several copies could be left with one (KAFKA-15665,
-    /// KAFKA-19975).
+    /// Completes a reassignment by removing the old replicas once all new replicas are in sync. If the reassignment reduces the
+    /// replication factor, all remaining replicas must be in sync. Otherwise, a replicated partition could be left with only one
+    /// in-sync replica (KAFKA-15665, KAFKA-19975).
     fn complete_move(&mut self, rule: ReassignmentEnd) {
         let is_moving = !self.adding.is_empty() || !self.removing.is_empty();
         let staying = |broker: &BrokerId| !self.removing.contains(*broker);
@@ -89,7 +91,7 @@ impl WantedState {
 }
 
 impl<'a> Electorate<'a> {
-    /// The active brokers.
+    /// Creates an electorate in which every active broker is a candidate.
     pub(super) fn new(basis: &Basis<'a>) -> Self {
         Self {
             image: basis.image,
@@ -110,18 +112,19 @@ impl<'a> Electorate<'a> {
         Self { acceptable: self.acceptable.with(broker), ..self }
     }
 
-    /// Excludes a broker, also from the eligible replicas (KIP-966).
+    /// Excludes a broker from the candidates and from the eligible leader replicas (KIP-966).
     pub(super) fn after_unclean_shutdown(self, broker: BrokerId) -> Self {
         Self { unclean_shutdown: Some(broker), ..self.without(broker) }
     }
 
-    /// The kind of election after a change of brokers: unclean if the topic allows it.
+    /// Returns the election type to use after a broker state change. The election may be unclean if the topic allows it.
     pub(super) fn usual_election(&mut self, topic: TopicId) -> ElectionKind {
         let is_unclean = self.variants.unclean_election.is_on() && self.rule(topic).unclean;
         if is_unclean { ElectionKind::Unclean } else { ElectionKind::Any }
     }
 
-    /// The record that brings a partition to the wanted state, with a leader if possible; `None` if nothing changes.
+    /// Builds the record that moves a partition to the target state, electing a leader if possible. Returns `None` if nothing would
+    /// change.
     pub(super) fn change(
         &mut self,
         partition: TopicPartition,
@@ -129,25 +132,26 @@ impl<'a> Electorate<'a> {
         mut target: WantedState,
         election: ElectionKind,
     ) -> Option<PartitionChange> {
-        // First, because only the replicas that remain may be elected.
+        // Complete any reassignment first, because only the remaining replicas can be elected.
         target.complete_move(self.variants.reassignment_end);
         let replicas: BrokerSet = target.replicas.iter().copied().collect();
         let min_isr = self.rule(partition.topic).min_isr;
         let rule = ElrRule { is_on: self.has_elr, min_isr, unclean_shutdown: self.unclean_shutdown };
         let mut elr = elr::eligible(facts, target.isr, replicas, rule);
-        // Also if only the ISR changes: the leader itself may have left it.
+        // Run the election even for an ISR-only change, because the leader itself may have left the ISR.
         let (leader, is_unclean) = self.elect(partition, facts, &target, elr, election);
-        // Without eligible leader replicas the last member stays in the ISR, alive or not: no other replica has all committed records.
+        // Without eligible leader replicas, the last member stays in the ISR even if it is down, because no other replica is known
+        // to have all committed records.
         let mut isr = Some(target.isr).filter(|isr| !isr.is_empty() || self.has_elr).unwrap_or(facts.isr);
         if let Some(elected) = leader.filter(|elected| Some(*elected) != facts.leader) {
-            // The leader was not in the ISR, so only its own log counts from now on.
+            // The new leader was not in the ISR, so its log is now the only authoritative log.
             if is_unclean || elr.contains(elected) {
                 isr = BrokerSet::EMPTY.with(elected);
             }
             elr = if is_unclean { BrokerSet::EMPTY } else { elr.without(elected) };
         }
-        // Removed replicas must not go on fetching under the old epoch. Before KAFKA-15021 the same was done for members that
-        // left the ISR.
+        // Increment the leader epoch so that removed replicas cannot keep fetching with the old epoch. Before KAFKA-15021,
+        // shrinking the ISR also incremented the epoch.
         let raises_epoch = !replicas.covers(facts.replica_set())
             || self.variants.isr_shrink_epoch == IsrShrinkEpoch::Raised && !isr.covers(facts.isr);
         let leader = match leader {
@@ -181,20 +185,20 @@ impl<'a> Electorate<'a> {
         election: ElectionKind,
     ) -> (Option<BrokerId>, bool) {
         let is_acceptable = |broker: &BrokerId| self.acceptable.contains(*broker) && !self.image.is_offline(*broker, partition);
-        // An eligible replica has all committed records, but maybe not those above the high watermark, which a member of the ISR
-        // may have. So it leads only without an ISR (KIP-966).
+        // An eligible leader replica has all committed records, but an ISR member may also have records above the high watermark.
+        // An eligible replica is therefore elected only if the ISR is empty (KIP-966).
         let is_eligible = |broker: &BrokerId| target.isr.contains(*broker) || target.isr.is_empty() && elr.contains(*broker);
         let may_lead = |broker: &BrokerId| is_eligible(broker) && is_acceptable(broker);
         let replicas = || target.replicas.iter().copied();
 
         let preferred = replicas().next().filter(may_lead).filter(|_| election == ElectionKind::Preferred);
-        // A leader that may stay does: every change of the leader interrupts clients.
+        // Keep the current leader when possible, because every leader change interrupts clients.
         let clean = preferred.or_else(|| facts.leader.filter(may_lead)).or_else(|| replicas().find(may_lead));
         if clean.is_some() {
             return (clean, false);
         }
-        // The last known leader most likely has all committed records, but nothing proves it: still an unclean election
-        // (KIP-966).
+        // The last known leader probably has all committed records, but that is not guaranteed, so this election still counts as
+        // unclean (KIP-966).
         let is_fallback_known = |broker: &BrokerId| self.has_elr && target.replicas.contains(broker) && is_acceptable(broker);
         let last_known = elr::fallback(facts, target.isr, elr).filter(is_fallback_known);
         let outside = || replicas().filter(|_| election == ElectionKind::Unclean).find(is_acceptable);

@@ -1,18 +1,18 @@
-//! Eligible leader replicas (ELR): replicas that left the ISR when it was already below `min.insync.replicas`, and so still have
-//! all committed records (KIP-966).
+//! Eligible leader replicas (ELR), which are replicas outside the ISR that still have all committed records (KIP-966).
 //!
-//! Rules: with at least `min.insync.replicas` in sync there are none. Below that, a replica that leaves the ISR becomes eligible,
-//! and stays so until it is in sync again, the ISR is large enough, or it returns from an unclean shutdown. The ISR may then
-//! become empty; the last leader is remembered, to be elected if no eligible replica is left.
+//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A replica that leaves the ISR at that
+//! point cannot miss any committed record, so the controller can safely elect it later.
 //!
-//! This is safe because the high watermark does not advance while the ISR is below `min.insync.replicas`: no record is committed
-//! that an eligible replica lacks.
+//! The ELR is empty while the ISR has at least `min.insync.replicas` members. Below that size, a replica that leaves the ISR joins
+//! the ELR. The replica stays eligible until it rejoins the ISR, the ISR reaches the minimum size again, or its broker restarts
+//! after an unclean shutdown. With ELR enabled, the ISR can become empty. The controller then records the last known leader, which
+//! it elects if no eligible replica remains.
 //!
-//! Called by: [`super::elections`]. Source: Kafka's `PartitionChangeBuilder` (`maybePopulateTargetElr`,
-//! `maybeUpdateLastKnownLeader`).
+//! See Kafka's `PartitionChangeBuilder` (`maybePopulateTargetElr` and `maybeUpdateLastKnownLeader`).
 //!
-//! Kafka differs: a replica that is removed by a reassignment is not eligible any more, so that all eligible brokers are
-//! replicas. Not modelled: `unclean.recovery.strategy` (KIP-966 part 2): only the last known leader is elected.
+//! Kafka differs: in the simulator, a replica that is removed by a reassignment also leaves the ELR, so the ELR is always a subset
+//! of the replicas. The simulator does not model `unclean.recovery.strategy` (the second part of KIP-966) and falls back only to
+//! the last known leader.
 
 use super::image::MetadataImage;
 use super::records::{MetadataRecord, NewLeader, PartitionChange};
@@ -21,31 +21,30 @@ use tribunal_model::ids::{BrokerId, BrokerSet, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::sorted::SortedSet;
 
-/// The rules for the eligible replicas of one partition.
+/// The inputs for computing a partition's ELR.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ElrRule {
-    /// Whether the feature is on.
+    /// Whether the ELR feature is enabled.
     pub(super) is_on: bool,
-    /// `min.insync.replicas` of the topic.
+    /// The topic's `min.insync.replicas` setting.
     pub(super) min_isr: u32,
-    /// A broker that returns from an unclean shutdown.
+    /// The broker that is restarting after an unclean shutdown, if any.
     pub(super) unclean_shutdown: Option<BrokerId>,
 }
 
-/// The eligible replicas after a change to `isr` and `replicas`.
+/// Computes a partition's ELR for the new `isr` and `replicas`.
 pub(super) fn eligible(facts: &PartitionFacts, isr: BrokerSet, replicas: BrokerSet, rule: ElrRule) -> BrokerSet {
-    // The same limit as for the high watermark: a topic with fewer replicas than `min.insync.replicas` needs all of them
-    // (KAFKA-15583).
+    // Cap `min.insync.replicas` at the replication factor, as the high watermark calculation does (KAFKA-15583).
     let enough = usize::try_from(rule.min_isr).unwrap_or(usize::MAX).min(replicas.len());
     if !rule.is_on || isr.len() >= enough {
         return BrokerSet::EMPTY;
     }
-    // After an unclean shutdown a replica may have lost committed records that were not flushed.
+    // After an unclean shutdown, a replica may have lost committed records that it had not flushed.
     let stays = |broker: &BrokerId| !isr.contains(*broker) && replicas.contains(*broker) && rule.unclean_shutdown != Some(*broker);
     facts.elr.union(facts.isr).iter().filter(stays).collect()
 }
 
-/// The last known leader after a change to `leader` and `isr`.
+/// Computes a partition's last known leader for the new `leader` and `isr`.
 pub(super) fn last_known(facts: &PartitionFacts, leader: NewLeader, isr: BrokerSet, replicas: BrokerSet, is_on: bool) -> BrokerSet {
     let has_leader = match leader {
         NewLeader::Broker(_) => true,
@@ -55,20 +54,20 @@ pub(super) fn last_known(facts: &PartitionFacts, leader: NewLeader, isr: BrokerS
     if !is_on || has_leader {
         return BrokerSet::EMPTY;
     }
-    // Noted when the last leader is lost, and then kept: later changes find no leader.
+    // Record the leader at the moment it is lost, and keep that value through later changes while the partition has no leader.
     let lost = facts.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
     let remembered = lost.unwrap_or(facts.last_known_elr);
     remembered.iter().filter(|broker| replicas.contains(*broker)).collect()
 }
 
-/// The last known leader, if no replica is in sync or eligible.
+/// Returns the last known leader if both the ISR and the ELR are empty.
 pub(super) fn fallback(facts: &PartitionFacts, isr: BrokerSet, elr: BrokerSet) -> Option<BrokerId> {
     let is_last_resort = isr.is_empty() && elr.is_empty() && facts.last_known_elr.len() == 1;
     facts.last_known_elr.iter().next().filter(|_| is_last_resort)
 }
 
-/// Clears the eligible replicas of all partitions, for switching the feature off. `None` while any ISR is empty, which is not
-/// allowed without the feature.
+/// Builds the records that clear every ELR when the feature is disabled. Returns `None` if any ISR is empty, because an empty ISR
+/// is not allowed without the feature.
 pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecord>> {
     let is_any_empty = image.leaderless().filter_map(|partition| image.partition(partition)).any(|facts| facts.isr.is_empty());
     if is_any_empty {
@@ -77,13 +76,13 @@ pub(super) fn decide_clearing(image: &MetadataImage) -> Option<Vec<MetadataRecor
     Some(image.partitions_with_elr().map(forget).collect())
 }
 
-/// Clears the eligible replicas, and the last known leaders, of the topics whose `min.insync.replicas` was changed; of all topics if
-/// it was the cluster's.
+/// Clears the ELR and last known leader of every partition whose topic had its `min.insync.replicas` changed. A cluster-wide change
+/// affects all topics.
 ///
-/// A partition without an ISR has no candidate then. It stays without a leader when its replicas come back, until an operator asks for
-/// an unclean election.
+/// A partition with an empty ISR is then left with no election candidate. Even after its replicas return, the partition has no
+/// leader until an operator requests an unclean election.
 ///
-/// Source: `ConfigurationControlManager.createClearElrRecordsAsNeeded`.
+/// See Kafka's `ConfigurationControlManager.createClearElrRecordsAsNeeded`.
 pub(super) fn clear(image: &MetadataImage, changed: &[ConfigResource]) -> Vec<MetadataRecord> {
     let is_concerned = |partition: &TopicPartition| {
         let name = image.topic(partition.topic).map(|topic| &topic.name);

@@ -1,8 +1,6 @@
-//! The events that report committed changes.
+//! Converts committed metadata changes into trace events.
 //!
-//! Invariant: they depend on the changes and the image after them alone, so it does not matter when they are computed.
-//!
-//! Called by: [`super::activation`].
+//! Invariant: the events depend only on the changes and the resulting image, so they can be computed at any time.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
@@ -13,7 +11,7 @@ use tribunal_model::event::{ConfigFacts, ControllerFact, PartitionFacts, TopicFa
 use tribunal_model::ids::{BrokerId, ProducerId, TopicId, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 
-/// A change, with the part of its record that an event needs.
+/// An applied metadata change, plus the parts of its record that are needed to build an event.
 #[derive(Clone, Debug)]
 pub(super) struct AppliedChange {
     change: Change,
@@ -30,7 +28,7 @@ impl AppliedChange {
     }
 }
 
-/// The events of the changes of one decision; `image` is the one after all of them.
+/// Returns the events for the changes of one decision. `image` must already include all of those changes.
 pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<ControllerFact> {
     let mut facts = Vec::with_capacity(changes.len());
     let mut new_topics: SortedSet<TopicId> = SortedSet::new();
@@ -58,7 +56,7 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
             }
             Change::TopicDeleted { topic, .. } => facts.push(ControllerFact::TopicDeleted { topic: *topic }),
             Change::PartitionCreated(partition, now) => {
-                // The topic was there before this decision, and got more partitions. This is reported once.
+                // Partitions were added to an existing topic. Emit only one event per topic for the addition.
                 if new_topics.insert(partition.topic) {
                     let topic = image.topic(partition.topic);
                     facts.extend(
@@ -95,7 +93,7 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
     facts
 }
 
-/// The subject of a change: only the last change of each is reported again.
+/// The entity affected by a change. After a crash, only the last change to each entity is reported again.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum ChangeSubject {
     Registration(BrokerId),
@@ -105,8 +103,8 @@ enum ChangeSubject {
     Feature(String),
 }
 
-/// The events of changes that may have been reported before a crash: only the last for each broker, partition, key and feature,
-/// and none for deleted partitions.
+/// Returns the events for changes that may already have been reported before a crash. Only the last change to each broker,
+/// partition, configuration key and feature is included, and deleted partitions are skipped.
 pub(super) fn latest_facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<ControllerFact> {
     let mut seen = SortedSet::new();
     let mut latest: Vec<AppliedChange> = Vec::new();
@@ -126,7 +124,7 @@ pub(super) fn latest_facts_of(changes: &[AppliedChange], image: &MetadataImage) 
                 Some(ChangeSubject::Registration(*broker))
             }
             Change::BrokerFenced(broker) | Change::BrokerUnfenced(broker) | Change::BrokerShuttingDown(broker) => {
-                // It concerns a registration that a later one has replaced.
+                // Skip state changes that belong to a superseded registration.
                 if seen.contains(&ChangeSubject::Registration(*broker)) {
                     continue;
                 }
@@ -157,9 +155,9 @@ fn created(topic: TopicId, image: &MetadataImage) -> Option<ControllerFact> {
     Some(ControllerFact::TopicCreated { topic: Arc::new(facts) })
 }
 
-/// Another leader, or none, in a new epoch. (If the same leader has a new epoch because replicas were removed, it was not
-/// elected.) The election is clean if the leader was in the ISR or eligible before, or joins the ISR with the proposal that
-/// completes a reassignment. Losing the leader counts as clean.
+/// Returns an election event if the partition's leader changed or was lost. A new leader epoch caused only by removing replicas is
+/// not an election. The election is clean if the new leader was in the ISR or ELR, or if it joined the ISR in the change that
+/// completed a reassignment. Losing the leader also counts as clean.
 fn elected(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFacts) -> Option<ControllerFact> {
     let was_safe = |leader| before.isr.union(before.elr).contains(leader) || is_move_done(before, now);
     let clean = now.leader.is_none_or(was_safe);
@@ -167,14 +165,15 @@ fn elected(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFa
     (from != leader).then_some(ControllerFact::LeaderElected { partition, from, leader, epoch, clean })
 }
 
-/// Whether a reassignment is complete.
+/// Returns whether the change from `before` to `now` completed a reassignment.
 fn is_move_done(before: &PartitionFacts, now: &PartitionFacts) -> bool {
     let has = now.replica_set();
     let is_over = before.is_moving() && !now.is_moving();
     is_over && has.covers(before.adding) && before.removing.iter().all(|broker| !has.contains(broker))
 }
 
-/// The start, completion or cancellation of a reassignment. One that only removes replicas completes as it starts.
+/// Returns an event if a reassignment started, completed or was canceled. A reassignment that only removes replicas can complete
+/// immediately.
 fn moving(partition: TopicPartition, before: &PartitionFacts, now: &PartitionFacts) -> Option<ControllerFact> {
     if now.is_moving() {
         let (adding, removing) = (now.adding, now.removing);

@@ -1,16 +1,17 @@
-//! Features: levels in the metadata log that select the rules of the data plane, so that every broker changes to another rule at
-//! the same record. Scenarios use them to run historical versions of Kafka's rules.
+//! Feature levels, which select the replication behavior of the whole cluster.
 //!
-//! Rules: a new cluster's log begins with the level of each feature, as configured. Level *n* is the *n*-th value of the variant,
-//! 0 being the oldest rule. Levels can be raised and lowered while the cluster runs.
+//! Feature levels are stored in the metadata log, so every broker switches behavior at the same record. Scenarios use features to
+//! reproduce the behavior of older Kafka versions.
 //!
-//! Invariant: the data plane reads features from the image, never from a server's configuration.
+//! The log of a new cluster starts with the configured level of each feature. Level *n* selects the *n*-th value of the
+//! corresponding variant, and level 0 is the oldest behavior. An operator can raise or lower a level while the cluster is running.
 //!
-//! Called by: [`super::activation`] for a new cluster, [`super::server`]. Source: KIP-584, KIP-778; Kafka's
-//! `FeatureControlManager`, `BootstrapMetadata`.
+//! Invariant: the data plane reads feature levels from the metadata image, never from a server's configuration.
 //!
-//! Kafka differs: there most of this depends on `metadata.version`, and a downgrade has to be requested as such. Its brokers
-//! report the levels that they support; here all support all.
+//! See KIP-584 and KIP-778, and Kafka's `FeatureControlManager` and `BootstrapMetadata`.
+//!
+//! Kafka differs: Kafka ties most of these behaviors to `metadata.version` and requires downgrades to be requested explicitly.
+//! Kafka brokers also report the levels that they support, whereas every simulated broker supports every level.
 
 use super::admin::ItemDecision;
 use super::basis::Basis;
@@ -23,7 +24,7 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
-/// The variants that are features. The others concern the quorum or the disks, and are configured per server.
+/// The variants that are implemented as features. The other variants affect the quorum or the disks and are configured per server.
 const FEATURES: [&str; 6] = ["truncation", "epoch-fencing", "isr-join-rule", "hw-isr", "isr-eligibility", "elr"];
 
 impl Handler<UpdateFeaturesRequest> for Controller {
@@ -33,19 +34,19 @@ impl Handler<UpdateFeaturesRequest> for Controller {
     }
 }
 
-/// The first records of a new cluster's log.
+/// Returns the feature level records that start a new cluster's log.
 pub(super) fn bootstrap(variants: &Variants) -> Vec<MetadataRecord> {
     let level = |name: &str| {
-        let level = variants.level(name).expect("every feature is a variant at one of its words");
+        let level = variants.level(name).expect("every feature is a variant with a named value");
         MetadataRecord::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })
     };
     FEATURES.into_iter().map(level).collect()
 }
 
-/// Applies all updates or none.
+/// Accepts either all of the feature updates or none of them.
 ///
-/// Errors, for the feature at fault; the others are then refused with FEATURE_UPDATE_FAILED: INVALID_UPDATE_VERSION for an
-/// unknown feature or level; FEATURE_UPDATE_FAILED for `elr` off while some ISR is empty.
+/// An unknown feature or level causes INVALID_UPDATE_VERSION. Disabling `elr` while any ISR is empty causes FEATURE_UPDATE_FAILED.
+/// If one update fails, the valid updates in the request fail with FEATURE_UPDATE_FAILED.
 pub(super) fn decide_updates(basis: &Basis<'_>, request: &UpdateFeaturesRequest) -> Vec<ItemDecision> {
     let decide = |(name, level): &(String, u16)| ItemDecision { name: name.clone(), result: decide_update(basis, name, *level) };
     let mut items: Vec<ItemDecision> = request.updates.iter().map(decide).collect();
@@ -65,7 +66,8 @@ fn decide_update(basis: &Basis<'_>, name: &str, level: u16) -> Result<Vec<Metada
         return Ok(Vec::new());
     }
     let mut records = vec![MetadataRecord::FeatureLevel(FeatureLevelRecord { name: name.to_owned(), level })];
-    // Without the feature no rule keeps the eligible replicas up to date, so they must not be found when it is switched on again.
+    // The ELR is not maintained while the feature is disabled, so clear it now. Otherwise, stale entries would reappear when the
+    // feature is enabled again.
     if name == "elr" && level == 0 {
         records.extend(decide_clearing(basis.image).ok_or(ErrorCode::FeatureUpdateFailed)?);
     }

@@ -1,9 +1,10 @@
-//! How the broker in the same process gets committed metadata: directly from the controller's copy of the log.
+//! Delivers committed metadata to a broker that runs in the same process as the controller.
 //!
-//! Invariant: the records are committed and follow without a gap on what the broker has. If the log does not reach back that far,
-//! a snapshot replaces the missing ones.
+//! In combined mode, the broker reads directly from the controller's log instead of fetching its own copy. Kafka's `SharedServer`
+//! likewise uses one `RaftManager` for both roles.
 //!
-//! Source: Kafka's `SharedServer` (one `RaftManager` for both roles). Called by: `node`.
+//! Invariant: the delivered records are committed and continue exactly where the broker left off. If the log no longer contains the
+//! required records, the broker receives a snapshot instead.
 
 use super::server::Controller;
 use crate::raft::Drained;
@@ -11,19 +12,19 @@ use tribunal_model::context::Context;
 use tribunal_model::ids::{Offset, ProcessId};
 
 impl Controller {
-    /// The end (exclusive) of the committed metadata, as far as this controller knows.
+    /// Returns the exclusive end offset of the metadata that this controller knows to be committed.
     #[must_use]
     pub fn committed_end(&self) -> Offset {
         self.raft.committed()
     }
 
-    /// The quorum's leader, as far as this controller knows.
+    /// Returns the leader of the metadata quorum, if known.
     #[must_use]
     pub fn quorum_leader(&self) -> Option<ProcessId> {
         self.raft.leader()
     }
 
-    /// The committed metadata from `from` on; `None` if the disk fails, which ends the process.
+    /// Returns the committed metadata starting at `from`. If the disk fails, halts the process and returns `None`.
     pub fn hand_out(&mut self, from: Offset, cx: &mut Context<'_>) -> Option<Drained> {
         let end = self.raft.committed();
         if from >= self.raft.start_offset()

@@ -1,27 +1,50 @@
-//! The controller: elects leaders and makes all other decisions about the cluster, writes them to the metadata log, and answers
-//! when they are committed.
+//! The KRaft controller, which manages the cluster's metadata and elects partition leaders.
 //!
-//! All decisions follow one pattern. A `decide` function turns the image and a request into records and an answer. The records
-//! are appended to the log and applied to the image at once; events are emitted and answers sent when the log has committed them.
-//! So each decision builds on all earlier ones, and no client learns of one that may still be lost.
+//! A cluster has one active controller, which is the leader of the metadata quorum (see [`crate::raft`]). The active controller
+//! records each decision in the metadata log. Brokers and standby controllers fetch that log and apply it to their own view of the
+//! cluster. If the active controller fails, a standby controller that has every committed record takes over.
 //!
-//! * [`server`]: the machine, and the dispatch of requests. `activation`: the change of the active controller, and what waits for
-//!   a commit. `setup`: the configuration. `basis`: the inputs of decisions.
-//! * `brokers`: registration, heartbeats, fencing. `sessions`: the brokers' sessions. `departures`: the changes of partitions
-//!   when a broker is fenced or returns.
-//! * `elections`: leader election. `elr`: eligible leader replicas. `partitions`: AlterPartition. `rebalance`: requested and
-//!   periodic elections. `reassignment`: changes of the replicas.
-//! * `topics`, `placement`: creation of topics. `configs`, `features`, `producer_ids`, `security`: other decisions. `admin`: requests with
-//!   several items. `preview`: the answer to a request that is only to be validated.
-//! * `guard`: judges passwords and rights by an image, here and on the brokers.
-//! * [`image`]: the metadata as a value. [`records`]: the records of the metadata log.
-//! * `facts`: the events of committed changes. `emitted`: up to which offset they were emitted, stored across a crash.
+//! # Brokers and partitions
 //!
-//! Source: KIP-500, KIP-631; Kafka's `QuorumController`.
+//! Each broker registers with the controller and then sends periodic heartbeats. If the heartbeats stop, the controller *fences*
+//! the broker, removes it from each set of in-sync replicas (ISR) and elects new leaders for its partitions. A new leader normally
+//! comes from the ISR, because every ISR member has all committed records. Each leader change increments the partition's leader
+//! epoch, which lets brokers reject requests from a former leader.
 //!
-//! Called by: [`crate::node`].
+//! Partition leaders track their followers, but only the controller can change an ISR. A leader proposes each change with an
+//! AlterPartition request, and the controller rejects proposals that are based on stale state. The controller also handles admin
+//! requests, such as creating topics, reassigning partitions and changing configurations or ACLs.
 //!
-//! Tests: situations in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum`; laws in
+//! # Decisions
+//!
+//! Every decision follows the same pattern. A `decide` function takes the metadata image and a request, and returns records and a
+//! response. The controller immediately appends the records to the log and applies them to its image. However, the controller emits
+//! the events and sends the response only after the records are committed. Each decision therefore builds on all earlier decisions,
+//! and no client ever sees a decision that could still be lost.
+//!
+//! See KIP-500, KIP-631 and Kafka's `QuorumController`.
+//!
+//! # Code layout
+//!
+//! | file | content |
+//! |---|---|
+//! | [`server`] | the state machine and request dispatch |
+//! | `activation` | controller failover, and responses that wait for a commit |
+//! | `setup`, `basis` | the controller's configuration and the inputs to each decision |
+//! | `brokers`, `sessions` | broker registration, heartbeats, sessions and fencing |
+//! | `departures` | partition changes when a broker is fenced or unfenced |
+//! | `elections`, `elr` | leader election and eligible leader replicas |
+//! | `partitions` | AlterPartition requests |
+//! | `rebalance` | periodic and operator-requested elections |
+//! | `reassignment` | partition reassignment |
+//! | `topics`, `placement` | topic creation and replica placement |
+//! | `configs`, `features`, `producer_ids`, `security` | configurations, feature levels, producer IDs, ACLs and credentials |
+//! | `admin`, `preview` | multi-item and validate-only requests |
+//! | `guard` | authentication and authorization for both controllers and brokers |
+//! | [`image`], [`records`] | the metadata image and the records of the metadata log |
+//! | `facts`, `emitted` | trace events for committed changes, and the offset up to which they were emitted |
+//!
+//! Tests: golden scripts in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum`; property tests in
 //! `tests/machines/properties/controller.rs`.
 
 mod activation;

@@ -1,11 +1,12 @@
-//! AlterPartition: the requests with which leaders shrink and expand the ISR.
+//! Handles the AlterPartition requests that partition leaders send to shrink or expand the ISR.
 //!
-//! Rules: the proposal must be based on the present state of the partition, come from its leader under that broker's present
-//! registration, and contain only replicas that may be in sync. By the feature `isr-eligibility` those are all replicas, the
-//! active ones (KIP-841), or the active ones that fetch under their present registration (KIP-903). A proposal that completes a
-//! reassignment is answered with NEW_LEADER_ELECTED if the leader is not among the remaining replicas.
+//! The controller accepts a proposal only if it is based on the partition's current state and comes from the current leader with
+//! its current broker epoch. Every proposed ISR member must also be eligible. Depending on the `isr-eligibility` feature, the
+//! controller accepts any replica, only replicas on active brokers (KIP-841), or only active replicas that fetch with their current
+//! broker epoch (KIP-903). If a proposal completes a reassignment that removes the leader, the controller responds with
+//! NEW_LEADER_ELECTED.
 //!
-//! Called by: [`super::server`]. Source: Kafka's `ReplicationControlManager.alterPartition`; KIP-497, KIP-841, KIP-903.
+//! See KIP-497 and Kafka's `ReplicationControlManager.alterPartition`.
 
 use super::activation::DeferredReply;
 use super::basis::Basis;
@@ -44,9 +45,9 @@ impl Handler<AlterPartitionRequest> for Controller {
     }
 }
 
-/// Decides about each proposal by itself.
+/// Evaluates each ISR proposal independently.
 ///
-/// Errors: STALE_BROKER_EPOCH for the whole request if the sender is not the broker's present registration.
+/// The whole request fails with STALE_BROKER_EPOCH if the sender's broker epoch is not current.
 fn decide_alter_partition(
     basis: &Basis<'_>,
     request: &AlterPartitionRequest,
@@ -60,7 +61,7 @@ fn decide_alter_partition(
     let eligibility = basis.variants().isr_eligibility;
     for item in &request.partitions {
         let partition = item.partition;
-        // A second proposal names the partition epoch that the first one has just replaced.
+        // A second proposal for the same partition is stale, because the first proposal has just incremented the partition epoch.
         let is_second = changes.iter().any(|change| change.partition == partition);
         let decided =
             if is_second { Err(ErrorCode::InvalidUpdateVersion) } else { check(basis.image, request.broker, item, eligibility) };
@@ -69,8 +70,8 @@ fn decide_alter_partition(
             let election = electorate.usual_election(partition.topic);
             let change = electorate.change(partition, facts, WantedState { isr, ..WantedState::same(facts) }, election);
             let now = change.as_ref().map_or_else(|| state(facts), |change| state(&change.applied_to(facts)));
-            // The change is valid and written, although it is answered with an error: the sender has to read the new metadata
-            // before it proposes again (`ReplicationControlManager.alterPartition`).
+            // The change is valid and is written, but the response is an error so that the sender reads the new metadata before
+            // sending another proposal (`ReplicationControlManager.alterPartition`).
             let is_deposed = change.is_some() && now.leader != Some(request.broker);
             changes.extend(change);
             if is_deposed { Err(ErrorCode::NewLeaderElected) } else { Ok(now) }
@@ -84,7 +85,8 @@ fn state(facts: &PartitionFacts) -> AlteredState {
     AlteredState { leader: facts.leader, leader_epoch: facts.epoch, isr: facts.isr, partition_epoch: facts.partition_epoch }
 }
 
-/// In Kafka's order, because the first check that fails decides the error.
+/// Validates an ISR proposal. The checks run in the same order as in Kafka, because the first failing check determines the error
+/// code.
 fn check<'a>(
     image: &'a MetadataImage,
     sender: BrokerId,
@@ -94,17 +96,17 @@ fn check<'a>(
     image.topic(item.partition.topic).ok_or(ErrorCode::UnknownTopicId)?;
     let facts = image.partition(item.partition).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     if item.leader_epoch > facts.epoch || item.partition_epoch > facts.partition_epoch {
-        // The leader knows of changes that this controller has not made: another controller is active.
+        // The leader has seen changes that this controller did not make, so another controller must be active.
         return Err(ErrorCode::NotController);
     }
     if item.leader_epoch < facts.epoch {
         return Err(ErrorCode::FencedLeaderEpoch);
     }
-    // Only the leader knows how far the followers are.
+    // Only the leader may propose an ISR, because only the leader knows the followers' progress.
     if facts.leader != Some(sender) {
         return Err(ErrorCode::InvalidRequest);
     }
-    // Another change came first. The leader learns of it from the metadata log, and may then propose again.
+    // Another change was applied first. The leader will see that change in the metadata log and can then send a new proposal.
     if item.partition_epoch < facts.partition_epoch {
         return Err(ErrorCode::InvalidUpdateVersion);
     }
@@ -112,7 +114,7 @@ fn check<'a>(
         return Err(ErrorCode::InvalidRequest);
     }
     let may_join = |member: &IsrMember| {
-        // A replica on a failed disk can neither lead nor keep records (KIP-858).
+        // A replica on a failed disk cannot lead or store records (KIP-858).
         !image.is_offline(member.broker, item.partition)
             && match eligibility {
                 IsrEligibility::Any => true,
@@ -120,11 +122,11 @@ fn check<'a>(
                 IsrEligibility::BrokerEpoch => image.active().contains(member.broker) && is_present(image, member),
             }
     };
-    // This error says for certain that nothing was changed, so the leader may withdraw its proposal.
+    // INELIGIBLE_REPLICA guarantees that nothing was changed, so the leader can safely revert its proposal.
     if item.new_isr.iter().all(may_join) { Ok(facts) } else { Err(ErrorCode::IneligibleReplica) }
 }
 
-/// Whether it has only replicas, each once, and the leader among them.
+/// Returns whether the proposed ISR contains only assigned replicas, has no duplicates and includes the leader.
 fn is_possible_isr(facts: &PartitionFacts, leader: BrokerId, members: &[IsrMember]) -> bool {
     if members.iter().any(|member| !facts.replicas.contains(&member.broker)) {
         return false;
@@ -133,7 +135,7 @@ fn is_possible_isr(facts: &PartitionFacts, leader: BrokerId, members: &[IsrMembe
     isr.len() == members.len() && isr.contains(leader)
 }
 
-/// Whether the member fetches under its present registration (KIP-903).
+/// Returns whether an ISR member is fetching with its current broker epoch (KIP-903).
 fn is_present(image: &MetadataImage, member: &IsrMember) -> bool {
     member.broker_epoch.is_none_or(|epoch| image.broker_epoch(member.broker) == Some(epoch))
 }

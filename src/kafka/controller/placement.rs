@@ -1,14 +1,16 @@
-//! Chooses the replicas of new partitions: striped over the racks, and in each rack over its brokers, from random starting
-//! points.
+//! Assigns the replicas of new partitions to brokers.
 //!
-//! Rules: each partition's stripe starts one rack and one broker further than the last; its first broker becomes the leader and
-//! is not fenced. The other replicas come from the racks in turn, each rack giving its next broker, fenced ones last, so that as
-//! many racks as possible have a replica. When every unfenced broker has led once, the orders are shuffled, so that the same
-//! stripes do not repeat. Brokers without a rack form one rack.
+//! The placer stripes replicas across racks, and across the brokers in each rack, from random starting points. Each partition
+//! starts one rack and one broker further along than the previous partition. The first replica becomes the leader and is always on
+//! an unfenced broker. The remaining replicas are taken from each rack in round-robin order, so that the partition spans as many
+//! racks as possible. Within a rack, fenced brokers are used last. After every unfenced broker has been chosen as a leader once,
+//! the placer shuffles the racks and brokers to avoid repeating the same assignments. Brokers with no rack are treated as a single
+//! rack.
 //!
-//! Invariant: no partition has two replicas on a broker, nor two in one rack while a rack with free brokers has fewer.
+//! Invariant: a partition never has two replicas on the same broker. A rack gets a second replica of a partition only if no rack
+//! with unused brokers has fewer replicas.
 //!
-//! Called by: [`super::topics`]. Source: Kafka's `StripedReplicaPlacer`.
+//! See Kafka's `StripedReplicaPlacer`.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -22,26 +24,26 @@ pub(super) struct Placer {
     racks: Vec<Rack>,
     unfenced: usize,
     fenced: usize,
-    /// The rack from which the next leader comes, if it has an unfenced broker.
+    /// The index of the first rack to search for the next leader.
     start: usize,
-    /// The number of partitions since the last shuffle.
+    /// The number of partitions placed since the last shuffle.
     round: usize,
 }
 
-/// The brokers of one rack.
+/// The brokers in one rack.
 #[derive(Default)]
 struct RackMembers {
     unfenced: Vec<BrokerId>,
     fenced: Vec<BrokerId>,
 }
 
-/// The brokers of one rack, as rings.
+/// The round-robin state for the brokers in one rack.
 struct Rack {
     unfenced: Stripe,
     fenced: Stripe,
 }
 
-/// A ring of brokers. Each round starts one broker further.
+/// A circular list of brokers. Each round starts one broker further along the list.
 struct Stripe {
     brokers: Vec<BrokerId>,
     start: usize,
@@ -51,7 +53,7 @@ struct Stripe {
 }
 
 impl Placer {
-    /// A placer over all registered brokers that are not in controlled shutdown. `choose` makes the random choices.
+    /// Creates a placer for all registered brokers that are not in controlled shutdown. `choose` supplies the random choices.
     pub(super) fn new(image: &MetadataImage, choose: &mut dyn FnMut(Odds) -> u64) -> Self {
         let mut by_rack: SortedMap<Option<Arc<String>>, RackMembers> = SortedMap::new();
         let (mut unfenced, mut fenced) = (0, 0);
@@ -67,14 +69,14 @@ impl Placer {
         }
         let begin = |of: RackMembers| Rack { unfenced: Stripe::new(of.unfenced, choose), fenced: Stripe::new(of.fenced, choose) };
         let racks: Vec<Rack> = by_rack.into_values().map(begin).collect();
-        // Random, as in each rack: otherwise the first broker would lead the first partition of every topic.
+        // Start at a random rack and broker. Otherwise, the first broker would lead partition 0 of every topic.
         let start = if racks.len() > 1 { index_of(choose(Odds::one_of(racks.len()))) } else { 0 };
         Self { racks, unfenced, fenced, start, round: 0 }
     }
 
-    /// The replicas of the next partition, the preferred leader first.
+    /// Returns the replicas for the next partition, starting with the preferred leader.
     ///
-    /// Errors: INVALID_REPLICATION_FACTOR if `replication_factor` is 0 or more than the number of brokers, or if all brokers are
+    /// Returns INVALID_REPLICATION_FACTOR if `replication_factor` is 0 or exceeds the number of brokers, or if all brokers are
     /// fenced.
     pub(super) fn place_replicas(
         &mut self,
@@ -82,8 +84,8 @@ impl Placer {
         choose: &mut dyn FnMut(Odds) -> u64,
     ) -> Result<Vec<BrokerId>, ErrorCode> {
         let count = usize::from(replication_factor);
-        // Fenced brokers may follow, so that a topic can be created while a broker restarts. But a partition needs a leader
-        // (KAFKA-12788).
+        // Fenced brokers can be followers, so that a topic can be created while a broker is restarting. However, the leader must be
+        // an unfenced broker (KAFKA-12788).
         if count == 0 || count > self.unfenced + self.fenced || self.unfenced == 0 {
             return Err(ErrorCode::InvalidReplicationFactor);
         }
@@ -95,9 +97,9 @@ impl Placer {
         let in_turn = |start: usize| (0..racks).map(move |step| (start + step) % racks);
         let (start, round) = (self.start % racks, self.round);
         let leads = in_turn(start).find_map(|rack| Some((rack, self.racks.get_mut(rack)?.unfenced.next(round)?)));
-        let (mut skipped, leader) = leads.map(|(rack, leader)| (Some(rack), leader)).expect("an unfenced broker is in some rack");
+        let (mut skipped, leader) = leads.map(|(rack, leader)| (Some(rack), leader)).expect("at least one rack has an unfenced broker");
         replicas.push(leader);
-        // The leader's rack has given its broker in this turn.
+        // Skip the leader's rack on the first pass, because that rack has already supplied a replica.
         let mut rack = start;
         while replicas.len() < count {
             let assigned = if skipped == Some(rack) { None } else { self.racks.get_mut(rack).and_then(|rack| rack.next(round)) };
@@ -132,7 +134,7 @@ impl Stripe {
         Self { brokers, start, round: 0, assigned: 0 }
     }
 
-    /// The next broker of this round, if any is left.
+    /// Returns the next broker, or `None` if every broker has been used in this round.
     fn next(&mut self, round: usize) -> Option<BrokerId> {
         if self.round != round {
             (self.round, self.assigned) = (round, 0);
@@ -147,7 +149,7 @@ impl Stripe {
     }
 }
 
-/// Fisher-Yates. Without random choices the order stays as it is.
+/// Performs a Fisher-Yates shuffle. The order is unchanged when randomness is off.
 fn shuffle<T>(ring: &mut [T], choose: &mut dyn FnMut(Odds) -> u64) {
     for last in (1..ring.len()).rev() {
         let back = index_of(choose(Odds::one_of(last + 1)));
@@ -156,7 +158,7 @@ fn shuffle<T>(ring: &mut [T], choose: &mut dyn FnMut(Odds) -> u64) {
 }
 
 fn index_of(answer: u64) -> usize {
-    usize::try_from(answer).expect("a choice within its odds is an index")
+    usize::try_from(answer).expect("a randomly chosen index fits in a usize")
 }
 
 #[cfg(test)]

@@ -1,10 +1,11 @@
-//! What the controller would answer to a request, without carrying it out: for clients that ask to "only validate".
+//! Computes the response to a validate-only admin request without applying the request.
 //!
-//! Invariant: the decisions are those of the real requests, and their records are dropped.
+//! External clients can set `validateOnly` to check whether a request would succeed (see Kafka's `ControllerApis`).
 //!
-//! Called by: the host of real clients. Source: `validateOnly` in Kafka's `ControllerApis`.
+//! Invariant: a validate-only request runs the same decision logic as a real request, but the resulting records are discarded.
 //!
-//! Kafka differs: the active controller answers there, and here the broker that was asked, from its own image of the metadata.
+//! Kafka differs: in Kafka, the active controller handles validate-only requests. In the simulator, the broker that receives the
+//! request responds based on its own metadata image.
 
 use super::admin::ItemDecision;
 use super::basis::Basis;
@@ -17,7 +18,7 @@ use tribunal_model::protocol::{
     CreatePartitionsRequest, CreateTopicsRequest, CreatedTopic, IncrementalAlterConfigsRequest, ItemsDone, UpdateFeaturesRequest,
 };
 
-/// The metadata, and the configuration of a controller.
+/// The metadata and controller configuration needed to evaluate validate-only requests.
 pub struct Preview<'a> {
     pub image: &'a MetadataImage,
     pub setup: &'a ControllerSetup,
@@ -52,7 +53,7 @@ impl Preview<'_> {
     }
 }
 
-/// Where replicas would be placed is not told, so no random choice is made.
+/// Returns a fixed value instead of a random choice, because a validate-only response does not include the replica placement.
 fn without_luck(odds: Odds) -> u64 {
     match odds {
         Odds::Range { quiet, .. } => quiet,

@@ -1,6 +1,8 @@
-//! Allocates blocks of producer ids to brokers, so that an id is used only once in a cluster.
+//! Allocates blocks of producer IDs to brokers.
 //!
-//! Called by: [`super::server`]. Source: KIP-730; Kafka's `ProducerIdControlManager`.
+//! A broker requests a block from the controller and then assigns the IDs in that block to producers. The controller records each
+//! allocation in the metadata log, so no producer ID is ever used twice in a cluster. See KIP-730 and Kafka's
+//! `ProducerIdControlManager`.
 
 use super::activation::DeferredReply;
 use super::basis::Basis;
@@ -23,14 +25,14 @@ impl Handler<AllocateProducerIdsRequest> for Controller {
     }
 }
 
-/// The next block. Errors: STALE_BROKER_EPOCH if the sender is not the broker's present registration.
+/// Allocates the next block of producer IDs. Returns STALE_BROKER_EPOCH if the sender's broker epoch is not current.
 fn decide_block(basis: &Basis<'_>, request: AllocateProducerIdsRequest) -> Result<(MetadataRecord, ProducerId), ErrorCode> {
     let AllocateProducerIdsRequest { broker, broker_epoch: epoch } = request;
     if basis.image.broker_epoch(broker) != Some(epoch) {
         return Err(ErrorCode::StaleBrokerEpoch);
     }
     let first = basis.image.next_producer_id();
-    // Blocks are never returned: what a broker has not used when it stops is skipped.
+    // Blocks are never reclaimed, so any IDs that a broker has not used when it stops are skipped.
     let next = ProducerId(first.0 + u64::from(ProducerIdsRecord::BLOCK));
     Ok((MetadataRecord::ProducerIds(ProducerIdsRecord { broker, epoch, next }), first))
 }

@@ -1,13 +1,17 @@
-//! Reassignment of partitions: the new replicas are added to the present ones, and the old ones are removed when all that remain
-//! are in sync.
+//! Partition reassignment, which moves replicas between brokers (KIP-455).
 //!
-//! Invariant: until a reassignment is complete the partition has both the old and the new replicas, with those to add in `adding`
-//! and those to remove in `removing`. Cancelling it restores the replicas of before.
+//! The controller first adds the new replicas to the partition's assignment, and the new replicas start fetching from the leader.
+//! Once the target replicas are in sync, the controller removes the old replicas. Every partition change checks whether a
+//! reassignment can complete (see [`super::elections`]).
 //!
-//! Called by: [`super::server`]; completion is part of every change ([`super::elections`]). Source: KIP-455; Kafka's
-//! `ReplicationControlManager.alterPartitionReassignments`, `PartitionReassignmentReplicas`, `PartitionReassignmentRevert`.
+//! Invariant: during a reassignment, the partition has both the old and the new replicas. `adding` lists the replicas being added,
+//! and `removing` lists the replicas being removed. Canceling a reassignment restores the original replicas.
 //!
-//! Throttles are the replicator's. Not modelled: moves between the log directories of one broker.
+//! See Kafka's `ReplicationControlManager.alterPartitionReassignments`, `PartitionReassignmentReplicas` and
+//! `PartitionReassignmentRevert`.
+//!
+//! Replication throttling is implemented by the replicator, not by the controller. The simulator does not model moving a replica
+//! between the log directories of one broker.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -30,10 +34,11 @@ impl Handler<AlterPartitionReassignmentsRequest> for Controller {
     }
 }
 
-/// Decides about each partition by itself.
+/// Evaluates the reassignment of each partition independently.
 ///
-/// Errors: UNKNOWN_TOPIC_OR_PARTITION; INVALID_REQUEST (a partition twice); INVALID_REPLICA_ASSIGNMENT (no replicas, one twice,
-/// an unknown broker, or cancelling would leave no replica in sync); NO_REASSIGNMENT_IN_PROGRESS.
+/// A partition can fail with UNKNOWN_TOPIC_OR_PARTITION, with NO_REASSIGNMENT_IN_PROGRESS, or with INVALID_REQUEST if it is listed
+/// twice. The error is INVALID_REPLICA_ASSIGNMENT if the replica list is empty, has a duplicate or includes an unknown broker, or
+/// if a cancellation would leave no replica in sync.
 fn decide_reassignments(basis: &Basis<'_>, request: &AlterPartitionReassignmentsRequest) -> Vec<ItemDecision> {
     let mut electorate = Electorate::new(basis);
     let mut seen = SortedSet::new();
@@ -56,22 +61,22 @@ fn decide_one(basis: &Basis<'_>, electorate: &mut Electorate<'_>, item: &Reassig
     Ok(change.map(MetadataRecord::PartitionChange).into_iter().collect())
 }
 
-/// Starts a reassignment: the replicas are the wanted ones, followed by those to be removed.
+/// Starts a reassignment. The new assignment lists the target replicas first, followed by the replicas to be removed.
 fn start_reassignment(basis: &Basis<'_>, facts: &PartitionFacts, wanted: &[BrokerId]) -> Result<WantedState, ErrorCode> {
     let target: BrokerSet = basis.assignable(wanted)?;
     let current = facts.replica_set();
     let adding: BrokerSet = target.iter().filter(|broker| !current.contains(*broker)).collect();
     let removing: BrokerSet = current.iter().filter(|broker| !target.contains(*broker)).collect();
     let replicas = wanted.iter().copied().chain(removing.iter()).collect();
-    // Replicas that an earlier request is still adding count as present, so repeating a request finds nothing to add. Then, as in
-    // Kafka, the older list is kept, so that cancelling still knows which replicas were not there before.
+    // Replicas that an earlier request is still adding are already in the assignment, so a retried request has nothing to add. In
+    // that case, keep the previous list, as Kafka does, so that a cancellation can still identify the new replicas.
     let unless_empty = |new: BrokerSet, old: BrokerSet| if new.is_empty() { old } else { new };
     let (adding, removing) = (unless_empty(adding, facts.adding), unless_empty(removing, facts.removing));
     Ok(WantedState { isr: facts.isr, replicas, adding, removing })
 }
 
-/// The state without the reassignment. If none of the former replicas is in sync, the first is assumed to be; that loses records,
-/// and is done only if the topic allows unclean elections.
+/// Returns the partition state after canceling a reassignment. If none of the original replicas is in sync, the first original
+/// replica is forced into the ISR. That step can lose records, so it requires a topic that allows unclean elections.
 fn revert(
     electorate: &mut Electorate<'_>,
     partition: TopicPartition,
@@ -85,7 +90,7 @@ fn revert(
     let mut isr: BrokerSet = facts.isr.iter().filter(stays).collect();
     let election = electorate.usual_election(partition.topic);
     if isr.is_empty() {
-        // Without a replica in sync, any leader may lack committed records.
+        // With no replica in sync, any new leader may be missing committed records.
         if election != ElectionKind::Unclean {
             return Err(ErrorCode::InvalidReplicaAssignment);
         }

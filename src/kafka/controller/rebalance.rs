@@ -1,13 +1,15 @@
-//! Elections that no change of a broker causes: those requested by an operator (ElectLeaders), the return of leadership to
-//! preferred leaders, and unclean elections after a topic was configured to allow them.
+//! Periodic leader elections, and elections that an operator requests with ElectLeaders (KIP-460).
 //!
-//! Rules: every `leader.imbalance.check.interval.seconds`, if `auto.leader.rebalance.enable`, leadership returns to all preferred
-//! leaders that may lead, however small the imbalance: KRaft ignores `leader.imbalance.per.broker.percentage`. Every
-//! `unclean.leader.election.interval.ms` partitions without a leader get an unclean election if their topic allows it by now:
-//! that is when a change of `unclean.leader.election.enable` takes effect, unless an operator requests an election.
+//! If `auto.leader.rebalance.enable` is set, the controller moves leadership back to every available preferred leader once per
+//! `leader.imbalance.check.interval.seconds`. The size of the imbalance does not matter, because KRaft ignores
+//! `leader.imbalance.per.broker.percentage`.
 //!
-//! Called by: [`super::server`]. Source: Kafka's `ReplicationControlManager` (`electLeaders`, `maybeBalancePartitionLeaders`,
-//! `maybeElectUncleanLeaders`), `PeriodicTaskControlManager`; KIP-460.
+//! Once per `unclean.leader.election.interval.ms`, the controller runs an unclean election for each leaderless partition whose
+//! topic allows it. Enabling `unclean.leader.election.enable` therefore takes effect at the next interval, unless an operator
+//! requests an election sooner.
+//!
+//! See Kafka's `ReplicationControlManager` (`electLeaders`, `maybeBalancePartitionLeaders` and `maybeElectUncleanLeaders`) and
+//! `PeriodicTaskControlManager`.
 
 use super::admin::ItemDecision;
 use super::basis::Basis;
@@ -22,25 +24,25 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{ElectLeadersRequest, ElectLeadersResponse, ElectionType, NamedPartition};
 use tribunal_model::time::{Duration, Instant, Timers};
 
-/// How many leaders one round elects at most, to limit the size of its batch. A constant in Kafka, too.
+/// The maximum number of elections per round, which limits the size of the record batch. Kafka also hard-codes this limit.
 const MAX_ELECTIONS_PER_ROUND: usize = 1_000;
 
-/// The wait after a round that reached the limit. A constant in Kafka, too.
+/// The delay before the next round if a round reached the election limit. Kafka also hard-codes this delay.
 const AFTER_FULL_ROUND: Duration = Duration::from_millis(10);
 
 /// The active controller's periodic tasks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ControllerTask {
-    /// Return leadership to preferred leaders.
+    /// Moves leadership back to the preferred leaders.
     Rebalance,
-    /// Unclean elections where they are allowed.
+    /// Runs unclean elections for the topics that allow them.
     ElectUnclean,
-    /// Write a record that changes nothing.
+    /// Appends a no-op record to the metadata log.
     WriteNoOp,
 }
 
 impl ControllerTask {
-    /// The interval; `None` if the task is off.
+    /// Returns the task's interval, or `None` if the task is disabled.
     fn interval(self, config: &BrokerConfig, variants: &Variants) -> Option<Duration> {
         match self {
             Self::Rebalance => {
@@ -61,7 +63,7 @@ impl Handler<ElectLeadersRequest> for Controller {
 }
 
 impl Controller {
-    /// Schedules the tasks when the controller becomes active.
+    /// Schedules the periodic tasks when the controller becomes active.
     pub(super) fn schedule_tasks(&mut self, cx: &Context<'_>) {
         self.tasks = Timers::default();
         for task in [ControllerTask::Rebalance, ControllerTask::ElectUnclean, ControllerTask::WriteNoOp] {
@@ -75,7 +77,7 @@ impl Controller {
         }
     }
 
-    /// When the next task is due.
+    /// Returns the time at which the next periodic task is due.
     pub(super) fn next_task(&self) -> Option<Instant> {
         self.tasks.next_deadline()
     }
@@ -86,10 +88,11 @@ impl Controller {
             let records = match task {
                 ControllerTask::Rebalance => decide_rebalance(&self.basis()),
                 ControllerTask::ElectUnclean => decide_unclean_elections(&self.basis()),
-                // Also when the controller is not idle, whatever the name of the setting says: so it is in Kafka.
+                // Despite the name `metadata.max.idle.interval.ms`, Kafka writes this record even when the controller is not idle.
                 ControllerTask::WriteNoOp => vec![MetadataRecord::NoOp],
             };
-            // The rest follows in another batch: one for the whole cluster would delay all other decisions.
+            // Leave the remaining elections for another batch, because one batch for the whole cluster would delay all other
+            // decisions.
             let is_full = records.len() >= MAX_ELECTIONS_PER_ROUND;
             self.write(records, None, cx);
             if is_full {
@@ -101,10 +104,11 @@ impl Controller {
     }
 }
 
-/// Decides about each election by itself. If the request names no partitions it means all, and those that need no election are
-/// left out of the answer.
+/// Evaluates each requested election independently. A request without a partition list applies to all partitions, and its response
+/// omits the partitions that need no election.
 ///
-/// Errors: UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE, ELIGIBLE_LEADERS_NOT_AVAILABLE.
+/// An election can fail with UNKNOWN_TOPIC_OR_PARTITION, ELECTION_NOT_NEEDED, PREFERRED_LEADER_NOT_AVAILABLE or
+/// ELIGIBLE_LEADERS_NOT_AVAILABLE.
 fn decide_elections(basis: &Basis<'_>, request: &ElectLeadersRequest) -> Vec<ItemDecision> {
     let mut electorate = Electorate::new(basis);
     let Some(named) = &request.partitions else {
@@ -138,15 +142,16 @@ fn decide_election(
     if !is_needed {
         return Err(ErrorCode::ElectionNotNeeded);
     }
-    // Without a change, no replica of that kind may lead.
+    // If the election produces no change, no suitable replica is available.
     let change = electorate.change(partition, facts, WantedState::same(facts), election).ok_or(refusal)?;
     Ok(vec![MetadataRecord::PartitionChange(change)])
 }
 
-/// Returns leadership to every preferred leader that may lead.
+/// Moves leadership back to every preferred leader that is able to lead.
 fn decide_rebalance(basis: &Basis<'_>) -> Vec<MetadataRecord> {
     let mut electorate = Electorate::new(basis);
-    // Spares the attempt where it must fail: a broker that is down can be the preferred leader of thousands of partitions.
+    // Skip elections that are certain to fail, because a broker that is down can be the preferred leader of thousands of
+    // partitions.
     let is_wanted = |partition: &TopicPartition| {
         let preferred = basis.image.partition(*partition).and_then(|facts| facts.preferred());
         preferred.is_some_and(|broker| basis.image.active().contains(broker))
@@ -155,7 +160,7 @@ fn decide_rebalance(basis: &Basis<'_>) -> Vec<MetadataRecord> {
     basis.image.displaced().filter(is_wanted).filter_map(decide).take(MAX_ELECTIONS_PER_ROUND).flatten().collect()
 }
 
-/// Unclean elections of partitions without a leader, where the topic allows it.
+/// Runs an unclean election for each leaderless partition whose topic allows it.
 fn decide_unclean_elections(basis: &Basis<'_>) -> Vec<MetadataRecord> {
     let mut electorate = Electorate::new(basis);
     let decide = |partition: TopicPartition| {

@@ -1,8 +1,10 @@
-//! ACLs and passwords as records of the metadata log, and the requests that brokers forward for their clients.
+//! Manages ACLs and SCRAM credentials, and handles the client requests that brokers forward.
 //!
-//! The answer says that a change is committed, not that brokers act on it: each does when it has fetched the record.
+//! A broker wraps a client's admin request in an Envelope request, and the controller authorizes the request against the original
+//! client's identity (KIP-590). ACLs (KIP-801) and credentials (KIP-554) are stored as records in the metadata log. A successful
+//! response means only that the change is committed. Each broker starts enforcing the change after it fetches the record.
 //!
-//! Source: KIP-554, KIP-590, KIP-801; Kafka's `AclControlManager`, `ScramControlManager`. Called by: [`super::server`].
+//! See Kafka's `AclControlManager` and `ScramControlManager`.
 
 use std::sync::Arc;
 
@@ -23,7 +25,7 @@ use tribunal_model::sorted::SortedSet;
 impl Handler<EnvelopeRequest> for Controller {
     fn handle(&mut self, envelope: EnvelopeRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let EnvelopeRequest { client, request } = envelope;
-        // A controller that is not active may know old ACLs only. The broker has to find the right one.
+        // A standby controller may have stale ACLs, so the broker must retry against the active controller.
         if !self.is_active() && (request.responder() == Responder::Controller || self.quorum_leader() != Some(self.setup.me)) {
             return cx.reply(reply_to, request.refused(ErrorCode::NotController));
         }
@@ -40,7 +42,7 @@ impl Handler<CreateAclsRequest> for Controller {
         }
         let decide = |acl: &Acl| {
             let is_named = !acl.name.is_empty() && (acl.kind != ResourceKind::Cluster || acl.name == CLUSTER_NAME);
-            // One that exists is no error, and is not written again.
+            // Creating an existing ACL succeeds without writing another record.
             let record = (!self.written.acls().contains(acl)).then(|| MetadataRecord::Acl(Arc::new(acl.clone()), true));
             let result =
                 if is_named && acl.principal.contains(':') { Ok(Vec::from_iter(record)) } else { Err(ErrorCode::InvalidRequest) };
@@ -59,7 +61,7 @@ impl Handler<DeleteAclsRequest> for Controller {
         let selected =
             request.filters.iter().map(|filter| self.written.acls().iter().filter(|acl| filter.selects(acl)).cloned().collect());
         let selected: Vec<Vec<Acl>> = selected.collect();
-        // Two filters may select the same one.
+        // Two filters may match the same ACL.
         let distinct: SortedSet<&Acl> = selected.iter().flatten().collect();
         let records = distinct.iter().map(|acl| MetadataRecord::Acl(Arc::new(Acl::clone(acl)), false)).collect();
         self.write(records, Some(DeferredReply::new(&request, reply_to, DeleteAclsResponse { result: Ok(selected) })), cx);

@@ -1,10 +1,11 @@
-//! The controller as a machine: dispatches requests and timers.
+//! The controller's state machine, which dispatches requests and timers.
 //!
-//! Invariant: only the active controller decides; the others follow the log and answer NOT_CONTROLLER.
+//! Every controller passes quorum requests to its Raft layer. See Kafka's `QuorumController` and `ControllerApis`.
 //!
-//! Called by: [`crate::node`]. Source: Kafka's `QuorumController`, `ControllerApis`.
+//! Invariant: only the active controller makes decisions. Standby controllers replicate the log and reject controller requests with
+//! NOT_CONTROLLER.
 //!
-//! Not modelled: timeouts of requests that wait for a commit.
+//! The simulator does not model timeouts for requests that are waiting for a commit.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,27 +28,28 @@ use tribunal_model::ids::{Offset, ProcessId};
 use tribunal_model::protocol::{Request, Responder};
 use tribunal_model::time::{Instant, Timers};
 
-/// A controller.
+/// A KRaft controller, which is either active or on standby.
 #[derive(Clone, Debug)]
 pub struct Controller {
     pub(super) setup: Arc<ControllerSetup>,
     pub(super) raft: RaftNode,
     pub(super) role: Activation,
-    /// The metadata as committed, as far as this controller knows.
+    /// The metadata that this controller knows to be committed.
     pub(super) committed: Arc<MetadataImage>,
-    /// The end (exclusive) of the log that is in the committed image, control records included.
+    /// The exclusive end offset of the records applied to the committed image, including control records.
     pub(super) applied: Offset,
-    /// The end (exclusive) of the log whose events were emitted, by this controller or another.
+    /// The offset below which all events have been emitted by this or another controller.
     pub(super) emitted_end: Offset,
-    /// Committed changes beyond that, from the time when this controller was not active.
+    /// The committed changes at or after `emitted_end` that were applied while this controller was not active.
     pub(super) unemitted: Vec<AppliedChange>,
-    /// The metadata as written, committed or not: on the active controller the basis of decisions.
+    /// The latest metadata, including uncommitted changes. The active controller bases its decisions on this image.
     pub(super) written: Arc<MetadataImage>,
     pub(super) sessions: Sessions,
     pub(super) tasks: Timers<ControllerTask>,
     pub(super) pending: VecDeque<PendingDecision>,
     pub(super) guard: Guard,
-    /// What a new cluster's log begins with, besides the features (`kafka-storage.sh format --add-scram`).
+    /// The records to write after the feature levels when bootstrapping a new cluster (compare
+    /// `kafka-storage.sh format --add-scram`).
     pub(crate) first_records: Arc<Vec<MetadataRecord>>,
 }
 
@@ -67,20 +69,21 @@ impl Machine for Controller {
                 self.handle_raft_news(cx);
             }
             Input::Deadline => {
-                // The quorum first: if this controller has stopped leading, it must neither fence brokers nor elect leaders.
+                // Run the quorum timers first, because a controller that has lost leadership must not fence brokers or elect
+                // leaders.
                 self.raft.handle_deadline(cx);
                 self.handle_raft_news(cx);
                 self.fence_silent_brokers(cx);
                 self.run_due_tasks(cx);
             }
             Input::Heartbeat(_) => unreachable!("only brokers send heartbeats"),
-            // A quorum leader resigns before it stops, so that the others need not wait for an election timeout.
+            // The quorum leader resigns before stopping, so that the other voters do not have to wait for an election timeout.
             Input::Command(Command::ShutDown) => {
                 self.raft.resign(cx);
                 self.handle_raft_news(cx);
                 cx.exit();
             }
-            // A controller sends no requests to brokers and clients, and other commands are for them.
+            // A controller sends no requests to brokers or clients, and the remaining commands apply only to brokers and clients.
             Input::Message(Message::Response { .. } | Message::Disconnected { .. } | Message::Unconnected { .. }) => {}
             Input::Command(_) => {}
         }
@@ -93,7 +96,7 @@ impl Machine for Controller {
 }
 
 impl Controller {
-    /// A controller before its first turn, in which it reads its disk.
+    /// Creates a controller, which reads its disk when it starts.
     #[must_use]
     pub fn new(setup: Arc<ControllerSetup>) -> Self {
         let raft = RaftSetup { me: setup.me, voters: setup.voters.clone(), config: setup.config.clone(), variants: setup.variants };
@@ -117,18 +120,18 @@ impl Controller {
 
     pub(super) fn route(&mut self, from: ProcessId, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         match request.responder() {
-            // Also for the quorum, which answers although this controller is not active.
+            // Even a standby controller must unwrap an envelope, because the envelope may contain a quorum request.
             Responder::Controller if matches!(request, Request::Envelope(_)) => {
                 dispatch!(Controller: request => self.handle(request, reply_to, cx));
             }
             Responder::Controller if !self.is_active() => cx.reply(reply_to, request.refused(ErrorCode::NotController)),
             Responder::Controller => dispatch!(Controller: request => self.handle(request, reply_to, cx)),
-            // Fetch: followers and brokers read the metadata log.
+            // Followers and brokers use Fetch requests to read the metadata log.
             responder if responder == Responder::Quorum || matches!(request, Request::Fetch(_)) => {
                 self.raft.handle_request(from, reply_to, request, cx);
                 self.handle_raft_news(cx);
             }
-            // These are for brokers: a controller closes the connection.
+            // The remaining requests are meant for brokers, and a controller does not serve them.
             _ => {}
         }
     }

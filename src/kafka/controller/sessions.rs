@@ -1,10 +1,13 @@
-//! The sessions of brokers. They are not written to the log: a new controller starts all of them again, so that no broker is
-//! fenced because of heartbeats that its predecessor received or missed.
+//! Tracks broker sessions on the active controller.
 //!
-//! Invariant: a session lasts `broker.session.timeout.ms` from the last heartbeat, on the controller's own monotonic clock.
+//! Each heartbeat extends the broker's session, and the controller fences a broker whose session expires. Sessions are not stored
+//! in the metadata log. A newly active controller starts a fresh session for every broker, so fencing never depends on which
+//! heartbeats the previous controller received.
 //!
-//! Called by: [`super::server`] (heartbeats, expiry), [`super::brokers`] (validity, the offsets in heartbeats). Source: Kafka's
-//! `BrokerHeartbeatManager`, `BrokerHeartbeatTracker`; KIP-631.
+//! Invariant: a session expires `broker.session.timeout.ms` after the last heartbeat, as measured by the controller's monotonic
+//! clock.
+//!
+//! See KIP-631 and Kafka's `BrokerHeartbeatManager` and `BrokerHeartbeatTracker`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -20,12 +23,13 @@ pub(super) struct Sessions {
     progress: SortedMap<BrokerId, BrokerProgress>,
 }
 
-/// The progress of a broker in its present session.
+/// A broker's metadata progress during its current session.
 #[derive(Clone, Copy, Debug, Default)]
 struct BrokerProgress {
-    /// The end of the metadata that it has applied.
+    /// The end offset of the metadata that the broker has applied.
     metadata_end: Option<Offset>,
-    /// The end of the records of its controlled shutdown: the other brokers have to apply them before it may stop.
+    /// The end offset of the broker's controlled shutdown records. The broker may stop only after the other brokers have applied
+    /// those records.
     shutdown_end: Option<Offset>,
 }
 
@@ -34,50 +38,50 @@ impl Sessions {
         Self { timeout, ends: Timers::default(), progress: SortedMap::new() }
     }
 
-    /// Starts a session: the broker registered, or this controller became active.
+    /// Starts a session when a broker registers or this controller becomes active.
     pub(super) fn begin(&mut self, broker: BrokerId, cx: &Context<'_>) {
         self.progress.insert(broker, BrokerProgress::default());
         self.ends.set(broker, cx.mono().plus(self.timeout), cx.trail());
     }
 
-    /// The broker sent a heartbeat.
+    /// Extends a broker's session and records its metadata offset.
     pub(super) fn record_heartbeat(&mut self, broker: BrokerId, metadata_end: Offset, cx: &Context<'_>) {
         self.progress.entry(broker).or_default().metadata_end = Some(metadata_end);
         self.ends.set(broker, cx.mono().plus(self.timeout), cx.trail());
     }
 
-    /// A broker in controlled shutdown waits until the others have applied the metadata up to `end`; `has_new_changes` says that
-    /// this heartbeat led to more changes.
+    /// Makes a broker in controlled shutdown wait until the other brokers have applied the metadata up to `end`. `has_new_changes`
+    /// is true if the current heartbeat produced new records.
     pub(super) fn await_metadata(&mut self, broker: BrokerId, end: Offset, has_new_changes: bool) {
         let progress = self.progress.entry(broker).or_default();
-        // Unrelated records do not count: on a busy cluster the broker would otherwise wait without end.
+        // Ignore unrelated records, because otherwise a broker in a busy cluster could wait forever.
         if has_new_changes || progress.shutdown_end.is_none() {
             progress.shutdown_end = Some(end);
         }
     }
 
-    /// Whether the broker's session has not expired.
+    /// Returns whether the broker has an unexpired session.
     pub(super) fn is_valid(&self, broker: BrokerId, now: Instant) -> bool {
         self.ends.due(&broker).is_some_and(|end| end > now)
     }
 
-    /// Whether all of `others` have applied the changes of the controlled shutdown of `broker`.
+    /// Returns whether every broker in `others` has applied the controlled shutdown records of `broker`.
     pub(super) fn may_leave(&self, broker: BrokerId, others: BrokerSet) -> bool {
         let Some(shutdown_end) = self.progress.get(&broker).and_then(|progress| progress.shutdown_end) else { return false };
-        // A broker that has not sent this controller a heartbeat yet may still name the old leaders to its clients.
+        // A broker that has not yet sent a heartbeat to this controller may still be directing clients to the old leaders.
         others.iter().all(|other| {
             self.progress.get(&other).and_then(|progress| progress.metadata_end).is_some_and(|end| end >= shutdown_end)
         })
     }
 
-    /// Removes a broker whose session has expired. Its last heartbeat becomes the cause of what follows.
+    /// Removes and returns a broker whose session has expired. Subsequent events record the broker's last heartbeat as their cause.
     pub(super) fn pop_expired(&mut self, cx: &mut Context<'_>) -> Option<BrokerId> {
         let (broker, trail) = self.ends.pop_due(cx.mono())?;
         cx.resume(trail);
         Some(broker)
     }
 
-    /// When the next session expires.
+    /// Returns the time at which the next session expires.
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         self.ends.next_deadline()
     }

@@ -1,6 +1,4 @@
-//! The configuration of a controller.
-//!
-//! Called by: the scenario, which creates it; the controller, and the basis of its decisions.
+//! The configuration of a controller, which is derived from the scenario.
 
 use tribunal_model::config::{BrokerConfig, TopicConfig, Variants};
 use tribunal_model::ids::ProcessId;
@@ -8,14 +6,15 @@ use tribunal_model::ids::ProcessId;
 /// The configuration of a controller.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ControllerSetup {
-    /// The controller's process.
+    /// The controller's process ID.
     pub me: ProcessId,
-    /// The initial voters of the quorum; without `me` among them it is an observer.
+    /// The initial voters of the quorum. If the list does not include `me`, the controller starts as an observer.
     pub voters: Vec<ProcessId>,
-    /// Its configuration.
+    /// The controller's server configuration.
     pub config: BrokerConfig,
-    /// The configuration of a topic without settings of its own.
+    /// The configuration of a topic that has no overrides.
     pub topic_defaults: TopicConfig,
-    /// Which historical versions of Kafka's rules apply: the features of a new cluster, and the rules of the quorum.
+    /// Selects between current and historical versions of Kafka's behavior. The variants determine the quorum's behavior and a new
+    /// cluster's feature levels.
     pub variants: Variants,
 }

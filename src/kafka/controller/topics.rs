@@ -1,13 +1,16 @@
-//! Creation and deletion of topics and partitions: names, numbers, replica assignments and configurations as Kafka allows them,
-//! and the initial state of partitions.
+//! Creates and deletes topics, and adds partitions to existing topics.
 //!
-//! Invariant: a topic is created with all its partitions or not at all. A partition starts with leader epoch 0 and partition
-//! epoch 0, the active replicas as ISR, and the first of them as leader. A topic that is created again gets another id (KIP-516).
+//! The controller validates each topic's name, partition count, replica assignment and configuration using Kafka's rules. If the
+//! request has no explicit assignment, the controller places the replicas itself. The controller then writes one record for the
+//! topic and one record for each partition.
 //!
-//! Called by: [`super::server`]. Source: Kafka's `ReplicationControlManager` (`createTopics`, `deleteTopics`,
-//! `createPartitions`), `Topic.validate`, KIP-516.
+//! Invariant: a topic and all of its partitions are created atomically. A new partition starts with leader epoch 0 and partition
+//! epoch 0. The initial ISR contains the replicas on active brokers, and the first of those replicas is the leader. A recreated
+//! topic gets a new topic ID (KIP-516).
 //!
-//! Not modelled: create-topic policies, `delete.topic.enable`.
+//! See Kafka's `ReplicationControlManager` (`createTopics`, `deleteTopics` and `createPartitions`) and `Topic.validate`.
+//!
+//! The simulator does not model topic creation policies or `delete.topic.enable`.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
@@ -31,13 +34,14 @@ use tribunal_model::protocol::{
     DeleteTopicsRequest, DeleteTopicsResponse, MorePartitions, NewTopic,
 };
 
-/// How many partitions one request may create (Kafka's `MAX_PARTITIONS_PER_BATCH`).
+/// The maximum number of partitions that one request can create (Kafka's `MAX_PARTITIONS_PER_BATCH`).
 const MAX_PARTITIONS_PER_REQUEST: u64 = 10_000;
-/// The most partitions of a cluster. Kafka differs: it has no such limit, but its machines are not all simulated in one process.
+/// The maximum number of partitions in a cluster. Kafka differs: Kafka has no such limit, but the simulator needs one because it
+/// runs every broker in a single process.
 pub const CLUSTER_PARTITIONS_MAX: u64 = 50_000;
-/// The length limit of a topic's name, which is part of the names of its partitions' folders.
+/// The maximum length of a topic name. The name is limited because it is part of each partition's directory name.
 const MAX_NAME_CHARS: usize = 249;
-/// The metadata log, which cannot be created.
+/// The name of the metadata log's topic, which clients cannot create.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 
 impl Handler<CreateTopicsRequest> for Controller {
@@ -68,17 +72,17 @@ impl Handler<CreatePartitionsRequest> for Controller {
     }
 }
 
-/// Makes the random choices for the placement of a topic.
+/// Returns a function that makes the random choices for a topic's replica placement.
 fn placement_choices<'a>(cx: &'a mut Context<'_>) -> impl FnMut(TopicId, Odds) -> u64 + 'a {
     let me = Subject::of(cx.process());
     move |topic, odds| cx.choose(ChoiceKind::Placement, me.about(u64::from(topic.0)), odds)
 }
 
-/// Decides about each topic of a request by itself. `choose` makes the random choices for the placement.
+/// Evaluates each topic in a CreateTopics request independently. `choose` supplies the random choices for replica placement.
 ///
-/// Errors: POLICY_VIOLATION for the whole request if it creates too many partitions at once. Per topic: INVALID_TOPIC_EXCEPTION,
-/// INVALID_REQUEST (a name twice, or an internal one), TOPIC_ALREADY_EXISTS, INVALID_CONFIG, INVALID_PARTITIONS,
-/// INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT.
+/// The whole request fails with POLICY_VIOLATION if it would create too many partitions. An individual topic can fail with
+/// INVALID_TOPIC_EXCEPTION, TOPIC_ALREADY_EXISTS, INVALID_CONFIG, INVALID_PARTITIONS, INVALID_REPLICATION_FACTOR or
+/// INVALID_REPLICA_ASSIGNMENT. A duplicate or reserved topic name causes INVALID_REQUEST.
 pub(super) fn decide_create_topics(
     basis: &Basis<'_>,
     request: &CreateTopicsRequest,
@@ -93,7 +97,7 @@ pub(super) fn decide_create_topics(
     let mut answers = Vec::with_capacity(request.topics.len());
     let mut names = SortedSet::new();
     for topic in &request.topics {
-        // All topics of that name are refused, because it is not clear which one is meant (`ControllerApis.createTopics`).
+        // If a name is listed more than once, every entry with that name is rejected as ambiguous (`ControllerApis.createTopics`).
         let is_second = request.topics.iter().filter(|other| other.name == topic.name).count() > 1;
         let valid = if is_second { Err(ErrorCode::InvalidRequest) } else { validate_name(basis.image, &names, &topic.name) };
         let result = valid.and_then(|()| decide_topic(basis, topic, id, &mut |odds| choose(id, odds))).map(|new| {
@@ -108,7 +112,8 @@ pub(super) fn decide_create_topics(
     Ok((records, answers))
 }
 
-/// Errors: UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST (a name twice).
+/// Evaluates a DeleteTopics request. A topic fails with UNKNOWN_TOPIC_OR_PARTITION if it does not exist, or with INVALID_REQUEST if
+/// it is listed twice.
 fn decide_delete_topics(image: &MetadataImage, request: &DeleteTopicsRequest) -> Vec<ItemDecision> {
     let mut seen = SortedSet::new();
     let mut decide = |name: &String| {
@@ -121,8 +126,9 @@ fn decide_delete_topics(image: &MetadataImage, request: &DeleteTopicsRequest) ->
     request.topics.iter().map(|name| ItemDecision { name: name.clone(), result: decide(name) }).collect()
 }
 
-/// Errors: UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST (a name twice), INVALID_PARTITIONS (no more than there are),
-/// INVALID_REPLICATION_FACTOR, INVALID_REPLICA_ASSIGNMENT.
+/// Evaluates a CreatePartitions request. A topic can fail with UNKNOWN_TOPIC_OR_PARTITION, INVALID_REPLICATION_FACTOR or
+/// INVALID_REPLICA_ASSIGNMENT. A duplicate topic name causes INVALID_REQUEST, and a partition count that is not an increase causes
+/// INVALID_PARTITIONS.
 pub(super) fn decide_create_partitions(
     basis: &Basis<'_>,
     request: &CreatePartitionsRequest,
@@ -149,8 +155,8 @@ fn decide_more_partitions(
     if u64::from(added) > MAX_PARTITIONS_PER_REQUEST || basis.image.partition_count() + u64::from(added) > CLUSTER_PARTITIONS_MAX {
         return Err(ErrorCode::PolicyViolation);
     }
-    // A topic has no replication factor of its own: the first partition's counts, as in
-    // `ReplicationControlManager.createPartitions`.
+    // The metadata has no topic-level replication factor, so use the replica count of the first partition, as
+    // `ReplicationControlManager.createPartitions` does.
     let first = basis.image.partitions_of(topic.id).next();
     let width = first.map_or(1, |(_, facts)| facts.replicas.len());
     let assignment = if more.assignment.is_empty() {
@@ -195,7 +201,8 @@ fn decide_topic(
 }
 
 fn first_state(image: &MetadataImage, replicas: Vec<BrokerId>) -> PartitionFacts {
-    // A broker that is down would hold up the high watermark until the leader removes it from the ISR.
+    // Exclude inactive brokers from the ISR, because a broker that is down would block the high watermark until the leader removed
+    // it.
     let active = || replicas.iter().copied().filter(|broker| image.active().contains(*broker));
     let (leader, isr) = (active().next(), active().collect());
     PartitionFacts { leader, isr, ..PartitionFacts::new(replicas) }
@@ -214,11 +221,11 @@ fn place_partitions(
     (0..partitions).map(|_| placer.place_replicas(replication_factor, choose)).collect()
 }
 
-/// Each partition has to name `width` different registered brokers, one of them active.
+/// Checks that each partition lists `width` distinct registered brokers, at least one of which is active.
 fn validate_assignment(basis: &Basis<'_>, assignment: &[Vec<BrokerId>], width: usize) -> Result<Vec<Vec<BrokerId>>, ErrorCode> {
     for replicas in assignment {
         basis.assignable(replicas)?;
-        // Otherwise the partition would start without a leader.
+        // Without an active replica, the partition would start with no leader.
         let is_any_active = replicas.iter().any(|broker| basis.image.active().contains(*broker));
         if replicas.len() != width || !is_any_active {
             return Err(ErrorCode::InvalidReplicaAssignment);
@@ -237,14 +244,14 @@ fn validate_name(image: &MetadataImage, new_names: &SortedSet<String>, name: &st
     if image.topic_by_name(name).is_some() {
         return Err(ErrorCode::TopicAlreadyExists);
     }
-    // The names of metrics do not distinguish `a.b` from `a_b`, so Kafka allows only one of them.
+    // Metric names do not distinguish `a.b` from `a_b`, so Kafka does not allow both topics to exist.
     let bare = without_separators(name);
     let has_separator = name.contains(['.', '_']);
     let collides = new_names.contains(&bare) || image.topics().any(|topic| without_separators(&topic.name) == bare);
     if has_separator && collides { Err(ErrorCode::InvalidTopicException) } else { Ok(()) }
 }
 
-/// Whether the name is valid. Source: Kafka's `Topic.validate`.
+/// Returns whether `name` is a valid topic name according to Kafka's `Topic.validate`.
 #[must_use]
 pub fn is_legal_topic_name(name: &str) -> bool {
     let is_legal = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '-');

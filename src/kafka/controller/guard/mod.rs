@@ -1,14 +1,19 @@
-//! Judges the password of a connection and the rights for a request, before the request reaches its handler.
+//! Authenticates connections and authorizes requests before they reach their handlers.
 //!
-//! A request with several topics or groups is refused item by item: its handler gets what is allowed (`requests`), and the errors of
-//! the rest are added to its answer, whenever that is sent (`replies`). So no handler knows of rights.
+//! A client authenticates when it opens a connection, and the server closes the connection if the password is wrong. The server
+//! then checks each request against the ACLs in its metadata image. Brokers apply these checks to their own requests, and the
+//! controller applies them to forwarded requests.
 //!
-//! Invariant: a handler never sees an item that its client has no right for. Rights are judged before existence, so an error does not
-//! tell whether a topic is there. A request that waits is not judged again, as in Kafka.
+//! A request that covers several topics or groups is authorized item by item. The `requests` module removes the denied items before
+//! the handler runs, and the `replies` module adds their errors when the handler responds. Handlers therefore contain no
+//! authorization logic.
 //!
-//! Source: Kafka's `KafkaApis`, `ControllerApis`, `AuthHelper`. Called by: the broker, and the controller for what brokers forward.
+//! Invariant: a handler never sees an item that the client is not authorized to access. Authorization is checked before existence,
+//! so an error does not reveal whether a topic exists. As in Kafka, a delayed request is not authorized a second time.
 //!
-//! Tests: `tests/runs/security.rs`; what real clients are told in `tests/clients/security`.
+//! See Kafka's `KafkaApis`, `ControllerApis` and `AuthHelper`.
+//!
+//! Tests: `tests/runs/security.rs`; the errors that real clients receive in `tests/clients/security`.
 
 mod replies;
 mod requests;
@@ -27,23 +32,23 @@ use tribunal_model::security::{Access, Identity, Login, Peer, Rights};
 use tribunal_model::sorted::SortedSet;
 use tribunal_model::time::Trail;
 
-/// What a server judges by.
+/// The metadata and configuration that a server uses for authentication and authorization.
 pub(crate) type Known<'a> = (&'a Arc<MetadataImage>, &'a BrokerConfig);
 
-/// The most refusals that are remembered. Clients choose the names in them.
+/// The maximum number of denials to remember. A limit is needed because clients control the resource names.
 const REMEMBERED_MAX: usize = 1_000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Guard {
-    /// The requests whose handlers have not answered yet.
+    /// The requests whose handlers have not yet responded.
     open: Vec<(ReplyTo, Amendment)>,
-    /// Clients repeat what was refused, and a story shows it once.
+    /// The denials already reported. Clients retry denied requests, but the timeline shows each denial only once.
     denied: SortedSet<(ProcessId, Arc<DenialFacts>)>,
     failed_logins: SortedSet<ProcessId>,
 }
 
 impl Guard {
-    /// Judges the login that comes with a request, if one does. Returns false if the connection is closed instead.
+    /// Verifies the credentials attached to a request, if any. If authentication fails, closes the connection and returns `false`.
     pub(crate) fn authenticate(
         &mut self,
         peer: &Peer,
@@ -68,7 +73,8 @@ impl Guard {
         true
     }
 
-    /// The part of a request that is allowed. `None`: nothing is, and the client has been told.
+    /// Returns the authorized part of a request. Returns `None` if the whole request was denied, in which case the client has
+    /// already been notified.
     pub(crate) fn authorize(
         &mut self,
         client: &Arc<Identity>,
@@ -101,7 +107,7 @@ impl Guard {
                 cx.reply(reply_to, response);
                 None
             }
-            // With acks=0 the end of the connection is the only way to say no.
+            // With acks=0 there is no response, so closing the connection is the only way to signal the denial.
             Verdict::Refused(_) => {
                 cx.disconnect(reply_to);
                 None
@@ -119,7 +125,7 @@ impl Guard {
         }
     }
 
-    /// To be called at the end of every turn.
+    /// Applies authorization results to outgoing responses. Call this method at the end of every step.
     #[inline]
     pub(crate) fn amend_replies(&mut self, cx: &mut Context<'_>) {
         if !self.open.is_empty() {

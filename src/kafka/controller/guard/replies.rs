@@ -1,5 +1,6 @@
-//! What is changed in an answer before it leaves: the errors of refused items are added, and lists lose what their client may not
-//! describe.
+//! Applies authorization results to a response before it is sent.
+//!
+//! The server adds an error for each denied item, and removes any listed resources that the client is not authorized to describe.
 
 use std::sync::Arc;
 
@@ -9,12 +10,12 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{ApiKey, DescribedGroup, Response};
 use tribunal_model::security::{Access, Identity, Operation, ResourceKind, Rights};
 
-/// The items that were taken out of a request.
+/// The items that were removed from a request because they were denied.
 #[derive(Clone, Debug)]
 pub(super) struct RefusedItems {
-    /// For each item of the whole request.
+    /// Whether each item of the original request was allowed.
     pub(super) are_allowed: Vec<bool>,
-    /// An answer with the others.
+    /// A response that contains the errors for the denied items.
     pub(super) answer: Response,
 }
 
@@ -23,11 +24,11 @@ pub(super) struct Amendment {
     pub(super) refused: Option<RefusedItems>,
     pub(super) client: Arc<Identity>,
     pub(super) access: Access,
-    /// As it was when the request came.
+    /// The metadata image at the time the request arrived.
     pub(super) image: Arc<MetadataImage>,
 }
 
-/// Whether the answers of an API may name what their request does not.
+/// Returns whether an API's response can mention resources that the request did not name.
 pub(super) fn may_disclose(api: ApiKey) -> bool {
     matches!(
         api,
@@ -75,7 +76,8 @@ impl Amendment {
                     *result = Err(ErrorCode::TopicAuthorizationFailed);
                 }
             }
-            // Kafka differs: its coordinator leaves such topics out when it resolves a pattern, by the rights of one member.
+            // Kafka differs: Kafka's coordinator excludes unauthorized topics when it resolves a subscription pattern, using the
+            // permissions of one group member.
             Response::ConsumerGroupHeartbeat(heartbeat) => {
                 heartbeat.assignment.iter_mut().for_each(|all| all.retain(sees_partition));
             }
@@ -90,7 +92,7 @@ impl RefusedItems {
             ($($api:ident.$($field:tt).+),* $(,)?) => {
                 match (response, &self.answer) {
                     $((Response::$api(answer), Response::$api(refused)) => self.interleave(&mut answer.$($field).+, &refused.$($field).+),)*
-                    (answer, _) => unreachable!("API {} is not refused item by item", answer.api() as u8),
+                    (answer, _) => unreachable!("API {} is not authorized item by item", answer.api() as u8),
                 }
             };
         }
@@ -118,7 +120,7 @@ impl RefusedItems {
         );
     }
 
-    /// Clients find the result of an item by its place in the request.
+    /// Merges the results back into request order, because clients match results to items by position.
     fn interleave<T: Clone>(&self, answered: &mut Vec<T>, refused: &[T]) {
         let (mut allowed, mut refused) = (std::mem::take(answered).into_iter(), refused.iter().cloned());
         answered.extend(self.are_allowed.iter().filter_map(|is_allowed| if *is_allowed { allowed.next() } else { refused.next() }));

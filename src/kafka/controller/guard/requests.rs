@@ -1,4 +1,7 @@
-//! The rights that each request needs, in the order in which Kafka asks for them.
+//! The permissions that each request requires, checked in the same order as in Kafka.
+//!
+//! The server first checks the permissions that apply to the whole request, such as Read on the consumer group. The server then
+//! checks each topic, partition or group in the request and removes the items that are denied.
 
 use super::replies::RefusedItems;
 use crate::controller::image::MetadataImage;
@@ -17,25 +20,25 @@ use tribunal_model::security::ResourceKind::{self, Cluster, Group, Topic, Transa
 use tribunal_model::security::{CLUSTER_NAME, Rights};
 
 pub(super) enum Verdict {
-    /// What is left of the request is allowed.
+    /// The request may proceed without the denied items, if there are any.
     Allowed(Option<RefusedItems>),
-    /// Nothing is carried out, and this is the answer.
+    /// The whole request is denied with this response.
     Refused(Response),
 }
 
-/// Judges one request.
+/// Authorizes a single request.
 pub(super) struct Judge<'a> {
     pub(super) rights: Rights<'a>,
     pub(super) image: &'a MetadataImage,
-    /// `auto.create.topics.enable`
+    /// The value of `auto.create.topics.enable`.
     pub(super) creates_topics: bool,
-    /// The rights that were needed and are missing, each once.
+    /// The required permissions that the client lacks, without duplicates.
     pub(super) missing: Vec<(Operation, ResourceKind, String)>,
 }
 
 const NO_TOPIC: ErrorCode = ErrorCode::TopicAuthorizationFailed;
 
-/// Takes the items out of a list that `allows` refuses, and makes their answer with `refuse`.
+/// Removes the items for which `allows` returns `false`, and builds their error response with `refuse`.
 fn split<T>(items: &mut Vec<T>, allows: impl FnMut(&T) -> bool, refuse: impl FnOnce(Vec<T>) -> Response) -> Option<RefusedItems> {
     let are_allowed: Vec<bool> = items.iter().map(allows).collect();
     if !are_allowed.contains(&false) {
@@ -46,7 +49,7 @@ fn split<T>(items: &mut Vec<T>, allows: impl FnMut(&T) -> bool, refuse: impl FnO
     Some(RefusedItems { are_allowed, answer: refuse(refused) })
 }
 
-/// As [`split`], for requests whose refusal has an error for each item.
+/// Like [`split`], but for requests whose standard error response already has an error code for each item.
 fn split_request<R: Refusable + Clone, T>(
     request: &mut R,
     items: fn(&mut R) -> &mut Vec<T>,
@@ -76,13 +79,14 @@ fn owner_of(resource: &ConfigResource) -> (ResourceKind, &str) {
 }
 
 impl Judge<'_> {
-    /// Takes out of a request what is not allowed.
+    /// Authorizes a request and removes its denied items.
     pub(super) fn judge(&mut self, request: &mut Request) -> Verdict {
         if let Err(code) = self.judge_whole(request) {
             return Verdict::Refused(request.refused(code));
         }
         let refused = self.split_partitions(request).or_else(|| self.split_names(request));
-        // The answers to these have more than their items: the brokers, an error of the group.
+        // These responses contain more than per-item results, such as the broker list or a group-level error, so the handler must
+        // always run.
         let is_asked_anyway = matches!(request, Request::Metadata(_) | Request::OffsetFetch(_) | Request::OffsetDelete(_));
         match refused {
             Some(refused) if !is_asked_anyway && !refused.are_allowed.contains(&true) => Verdict::Refused(refused.answer),
@@ -102,7 +106,7 @@ impl Judge<'_> {
         if self.may(operation, kind, name) { Ok(()) } else { Err(kind.refusal()) }
     }
 
-    /// An id that this server does not know names nothing that could be hidden, and its handler says so.
+    /// Checks a permission by topic ID. An unknown ID is allowed because it reveals nothing, and the handler reports it as unknown.
     fn may_by_id(&mut self, operation: Operation, partition: TopicPartition) -> bool {
         let image = self.image;
         image.topic(partition.topic).is_none_or(|topic| self.may(operation, Topic, &topic.name))
@@ -112,7 +116,8 @@ impl Judge<'_> {
         self.rights.may_on_cluster(Create) || self.may(Create, Topic, topic)
     }
 
-    /// The rights without which nothing of a request is carried out. No arm has a wildcard: a new API has to be given its rights.
+    /// Checks the permissions that apply to the request as a whole. The match has no wildcard arm, so every new API must declare
+    /// its permissions.
     fn judge_whole(&mut self, request: &Request) -> Result<(), ErrorCode> {
         match request {
             Request::Produce(produce) => {
@@ -130,14 +135,14 @@ impl Judge<'_> {
             | Request::OffsetCommit(_) => self.need(Read, Group, request.group().unwrap_or_default()),
             Request::ConsumerGroupHeartbeat(heartbeat) => {
                 self.need(Read, Group, &heartbeat.group)?;
-                // The assignment would tell that a topic exists, and how many partitions it has .
+                // The assignment would reveal that a topic exists and how many partitions it has.
                 heartbeat.topics.iter().flatten().try_for_each(|topic| self.need(Describe, Topic, topic))
             }
             Request::OffsetFetch(fetch) => self.need(Describe, Group, &fetch.group),
             Request::OffsetDelete(delete) => self.need(Delete, Group, &delete.group),
             Request::InitProducerId(init) => match &init.transactional_id {
                 Some(id) => self.need(Write, TransactionalId, id),
-                // Since KIP-679 the right to write any topic is enough.
+                // Since KIP-679, Write permission on any topic is sufficient.
                 None if self.rights.may_on_some(Write, Topic) => Ok(()),
                 None => self.need(IdempotentWrite, Cluster, CLUSTER_NAME),
             },
@@ -151,7 +156,7 @@ impl Judge<'_> {
                 self.need(Write, TransactionalId, &commit.transaction.id)?;
                 self.need(Read, Group, &commit.group)
             }
-            // An operator aborts a hanging transaction with it (KIP-664).
+            // Operators use this request to abort hanging transactions (KIP-664).
             Request::WriteTxnMarkers(_) if self.rights.may_on_cluster(Alter) => Ok(()),
             Request::DescribeAcls(_) | Request::DescribeQuorum(_) => self.need(Describe, Cluster, CLUSTER_NAME),
             Request::CreateAcls(_)
@@ -173,7 +178,7 @@ impl Judge<'_> {
             | Request::EndQuorumEpoch(_)
             | Request::FetchSnapshot(_)
             | Request::UpdateRaftVoter(_) => self.need(ClusterAction, Cluster, CLUSTER_NAME),
-            // Item by item, or their answers leave out what the client may not see.
+            // These requests are authorized item by item, or their responses are filtered to what the client may see.
             Request::Fetch(_)
             | Request::ListOffsets(_)
             | Request::Metadata(_)
@@ -194,7 +199,7 @@ impl Judge<'_> {
         }
     }
 
-    /// The requests whose items are partitions.
+    /// Removes the denied items from requests that list partitions.
     fn split_partitions(&mut self, request: &mut Request) -> Option<RefusedItems> {
         match request {
             Request::Produce(produce) => {
@@ -232,7 +237,7 @@ impl Judge<'_> {
                     |partition: TopicPartition| image.topic(partition.topic).is_none_or(|topic| !is_internal(&topic.name));
                 let are_allowed = add.partitions.iter().map(|partition| self.may_by_id(Write, *partition) && is_open(*partition));
                 let are_allowed: Vec<bool> = are_allowed.collect();
-                // One refusal, and no partition is added.
+                // If any partition is denied, none of the partitions is added.
                 if !are_allowed.contains(&false) {
                     return None;
                 }
@@ -267,7 +272,7 @@ impl Judge<'_> {
         }
     }
 
-    /// The requests whose items are topics, groups and transactional ids.
+    /// Removes the denied items from requests that list topics, groups or transactional IDs.
     fn split_names(&mut self, request: &mut Request) -> Option<RefusedItems> {
         match request {
             Request::Metadata(metadata) => self.split_metadata(metadata),
@@ -292,7 +297,7 @@ impl Judge<'_> {
             }
             Request::DeleteTopics(delete) if !self.rights.may_on_cluster(Delete) => split(
                 &mut delete.topics,
-                // Who may describe a topic may learn that it is not there.
+                // A client with Describe permission on a topic may learn that the topic does not exist.
                 |name| {
                     self.may(Describe, Topic, name) && (self.image.topic_by_name(name).is_none() || self.may(Delete, Topic, name))
                 },

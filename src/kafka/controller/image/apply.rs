@@ -1,9 +1,10 @@
-//! How records change an image: one record is one change.
+//! Applies metadata records to an image.
 //!
-//! Invariant: the new image depends on the old one and the record alone. A record that the controller could not have written is a
-//! bug, and asserted.
+//! Controllers and brokers apply every committed record in log order, and each record produces one [`Change`]. See Kafka's
+//! `MetadataDelta`.
 //!
-//! Called by: the controllers and the brokers, for every committed record, in order. Source: Kafka's `MetadataDelta`.
+//! Invariant: the new image depends only on the old image and the record. A record that the controller could not have written
+//! indicates a bug and triggers an assertion.
 
 use std::sync::Arc;
 
@@ -18,25 +19,25 @@ use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, Produce
 use tribunal_model::protocol::{ConfigResource, CredentialChange};
 use tribunal_model::security::Acl;
 
-/// What a record changed.
+/// The effect of applying one metadata record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
-    /// This broker registered, and is fenced.
+    /// The broker registered and is initially fenced.
     BrokerRegistered(BrokerId),
-    /// The same after an unclean shutdown (KIP-966).
+    /// The broker registered after an unclean shutdown and is initially fenced (KIP-966).
     BrokerRegisteredUnclean(BrokerId),
     BrokerFenced(BrokerId),
     BrokerUnfenced(BrokerId),
-    /// This broker is in controlled shutdown.
+    /// The broker entered controlled shutdown.
     BrokerShuttingDown(BrokerId),
-    /// More replicas of this broker are in failed log directories.
+    /// The broker reported additional replicas in failed log directories.
     ReplicasOffline(BrokerId),
-    /// This topic was created; its partitions follow.
+    /// The topic was created. Separate changes create its partitions.
     TopicCreated(TopicId),
-    /// This topic was deleted.
+    /// The topic was deleted.
     TopicDeleted {
         topic: TopicId,
-        /// The number of partitions it had.
+        /// The number of partitions that the topic had.
         partitions: u32,
     },
     PartitionCreated(TopicPartition, Arc<PartitionFacts>),
@@ -45,45 +46,46 @@ pub enum Change {
         before: Arc<PartitionFacts>,
         now: Arc<PartitionFacts>,
     },
-    /// A configuration of a topic, a broker or all brokers changed.
+    /// The configuration of a topic, a broker, all brokers or a group changed.
     ConfigChanged(ConfigResource),
-    /// The level of this feature changed.
+    /// The level of the named feature changed.
     FeatureChanged(String),
-    /// Producer ids below `next` are allocated, the last block to this broker (0 if that is not known any more).
+    /// All producer IDs below `next` have been allocated. `broker` received the latest block, and is 0 if the recipient is no
+    /// longer known.
     ProducerIdsAllocated {
         broker: BrokerId,
-        /// The first id of the next block.
+        /// The first producer ID of the next block.
         next: ProducerId,
     },
-    /// An ACL was created or deleted by the record below `end`.
+    /// An ACL was created or deleted by the record just before offset `end`.
     AclChanged {
         acl: Arc<Acl>,
         is_created: bool,
         end: Offset,
     },
-    /// A password was set or deleted; `is_replaced`: there was one before.
+    /// A password was set or deleted. `is_replaced` is true if the user previously had a password.
     CredentialChanged {
         change: CredentialChange,
         is_replaced: bool,
     },
-    /// Nothing that a server has to react to.
+    /// The record requires no action from any server.
     Nothing,
 }
 
 impl MetadataImage {
-    /// Applies the record at `offset`. The only way in which an image changes. Offsets increase, with gaps where the quorum's
-    /// control records are.
+    /// Applies the record at `offset`, which is the only way to modify an image. Offsets must increase, but may skip the quorum's
+    /// control records.
     pub fn apply(&mut self, offset: Offset, record: &MetadataRecord) -> Change {
-        assert!(offset >= self.end, "a record is applied once, and in order");
+        assert!(offset >= self.end, "records must be applied once and in offset order");
         self.end = offset.next();
         if let MetadataRecord::RegisterBroker(record) = record {
-            assert_eq!(record.epoch, BrokerEpoch(offset.0), "a broker epoch is the offset of its registration (KIP-903)");
-            assert!(record.fenced, "a new registration is fenced");
+            assert_eq!(record.epoch, BrokerEpoch(offset.0), "the broker epoch must equal the offset of the registration record (KIP-903)");
+            assert!(record.fenced, "a newly registered broker must be fenced");
         }
         self.apply_record(record)
     }
 
-    /// Applies a record of the log or of a snapshot.
+    /// Applies a record from the log or from a snapshot.
     pub(super) fn apply_record(&mut self, record: &MetadataRecord) -> Change {
         match record {
             MetadataRecord::RegisterBroker(record) => self.apply_registration(record),
@@ -99,7 +101,7 @@ impl MetadataImage {
                 Change::FeatureChanged(name.clone())
             }
             MetadataRecord::ProducerIds(ProducerIdsRecord { broker, next, .. }) => {
-                assert!(*next >= self.next_producer_id, "a producer id is given once");
+                assert!(*next >= self.next_producer_id, "producer IDs must not be reused");
                 self.next_producer_id = *next;
                 Change::ProducerIdsAllocated { broker: *broker, next: *next }
             }
@@ -121,7 +123,7 @@ impl MetadataImage {
                 Change::CredentialChanged { change: change.clone(), is_replaced: before.is_some() }
             }
             MetadataRecord::NoOp => Change::Nothing,
-            // Only in snapshots, after the topics: these may have raised it already.
+            // This record appears only in snapshots. The topic records before it may already have advanced the next topic ID.
             MetadataRecord::TopicIdsGiven(next) => {
                 self.next_topic_id = self.next_topic_id.max(*next);
                 Change::Nothing
@@ -131,7 +133,7 @@ impl MetadataImage {
 
     fn apply_registration(&mut self, record: &BrokerRegistered) -> Change {
         let BrokerRegistered { broker, incarnation, epoch, ref rack, unclean, fenced, in_controlled_shutdown } = *record;
-        // The new process reports its failed disks again.
+        // Clear the offline replicas, because the new incarnation reports its own failed disks.
         let (rack, offline) = (rack.clone(), Arc::default());
         self.set_broker(broker, BrokerImage { incarnation, epoch, rack, fenced, in_controlled_shutdown, offline });
         if unclean { Change::BrokerRegisteredUnclean(broker) } else { Change::BrokerRegistered(broker) }
@@ -145,7 +147,7 @@ impl MetadataImage {
         match (was_fenced, fenced) {
             (false, true) => Change::BrokerFenced(broker),
             (true, false) => Change::BrokerUnfenced(broker),
-            // The record changed the other field.
+            // The fenced flag is unchanged, so the record must have changed the controlled shutdown flag.
             (true, true) | (false, false) => Change::BrokerShuttingDown(broker),
         }
     }
@@ -158,8 +160,8 @@ impl MetadataImage {
     }
 
     fn registered(&self, broker: BrokerId, epoch: BrokerEpoch) -> BrokerImage {
-        let before = self.broker(broker).expect("a registration is written before its changes");
-        assert_eq!(before.epoch, epoch, "a change is written for the present registration");
+        let before = self.broker(broker).expect("a broker must be registered before its registration changes");
+        assert_eq!(before.epoch, epoch, "a registration change must match the current broker epoch");
         before.clone()
     }
 
@@ -172,8 +174,8 @@ impl MetadataImage {
 
     fn apply_topic(&mut self, record: &NewTopicRecord) -> Change {
         let NewTopicRecord { name, id, config } = record.clone();
-        assert!(!self.names.contains_key(&name), "a topic's name is taken once");
-        assert!(id >= self.next_topic_id, "a topic id is given once");
+        assert!(!self.names.contains_key(&name), "topic names must be unique");
+        assert!(id >= self.next_topic_id, "topic IDs must not be reused");
         self.next_topic_id = TopicId(id.0 + 1);
         self.names.insert(name.clone(), id);
         self.topics.insert(id, Arc::new(TopicImage { id, name, partitions: 0, config }));
@@ -182,7 +184,7 @@ impl MetadataImage {
     }
 
     fn apply_removal(&mut self, TopicRemoved { topic }: TopicRemoved) -> Change {
-        let removed = self.topics.remove(&topic).expect("a topic is written before its removal");
+        let removed = self.topics.remove(&topic).expect("a topic must exist before it is removed");
         self.names.remove(&removed.name);
         let partitions = self.partitions.remove(&topic).unwrap_or_default();
         let index = Arc::make_mut(&mut self.index);
@@ -194,8 +196,8 @@ impl MetadataImage {
 
     fn apply_partition(&mut self, record: &NewPartition) -> Change {
         let TopicPartition { topic, partition } = record.partition;
-        let image = Arc::make_mut(self.topics.get_mut(&topic).expect("a topic is written before its partitions"));
-        assert_eq!(partition, PartitionIndex(image.partitions), "partitions are created once, in the order of their numbers");
+        let image = Arc::make_mut(self.topics.get_mut(&topic).expect("a topic must be created before its partitions"));
+        assert_eq!(partition, PartitionIndex(image.partitions), "partitions must be created once and in index order");
         image.partitions += 1;
         assert_sound(&record.facts);
         Arc::make_mut(self.partitions.entry(topic).or_default()).push(Arc::clone(&record.facts));
@@ -207,7 +209,7 @@ impl MetadataImage {
         let partition = record.partition;
         let shelf = self.partitions.get_mut(&partition.topic).map(Arc::make_mut);
         let facts = shelf.and_then(|partitions| partitions.get_mut(index_of(partition.partition)));
-        let facts = facts.expect("a partition is written before its changes");
+        let facts = facts.expect("a partition must exist before it is changed");
         let (before, now) = (Arc::clone(facts), Arc::new(record.applied_to(facts)));
         assert_sound(&now);
         *facts = Arc::clone(&now);
@@ -219,7 +221,7 @@ impl MetadataImage {
         let ConfigRecord { resource, key, value } = record;
         if let ConfigResource::Topic(name) = resource {
             let topic = self.names.get(name).and_then(|id| self.topics.get_mut(id));
-            let topic = Arc::make_mut(topic.expect("only a topic that exists is configured"));
+            let topic = Arc::make_mut(topic.expect("a topic must exist before it is configured"));
             topic.config.retain(|(other, _)| other != key);
             topic.config.extend(value.clone().map(|value| (key.clone(), value)));
         } else {

@@ -1,12 +1,10 @@
-//! Dynamic configuration by layers, and the rules that feature levels select.
+//! Resolves dynamic configuration and feature levels from the metadata image.
 //!
-//! The layers of a key, in order of precedence (KIP-226): the topic's own, one broker's, all brokers', the server's file, Kafka's
-//! default. The first three are metadata; the last two are parameters here.
+//! A key can be set at five levels (KIP-226). From highest to lowest precedence, the levels are the topic override, the per-broker
+//! value, the cluster-wide value, the server's configuration file and Kafka's default. The first three levels are stored in the
+//! metadata, and the caller supplies the last two.
 //!
-//! Invariant: invalid values are never written, so applying stored ones cannot fail.
-//!
-//! Called by: the brokers, for their configuration and their topics'; the controller, for `min.insync.replicas` and
-//! `unclean.leader.election.enable`.
+//! Invariant: the controller never writes an invalid value, so applying a stored value cannot fail.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -16,22 +14,22 @@ use tribunal_model::ids::BrokerId;
 use tribunal_model::protocol::{ConfigResource, ConfigSource};
 
 impl MetadataImage {
-    /// The features and their levels, by name.
+    /// Returns the features and their levels, sorted by name.
     pub fn features(&self) -> impl Iterator<Item = (&str, u16)> {
         self.features.iter().map(|(name, level)| (name.as_str(), *level))
     }
 
-    /// The variants in force: those that are features by their level, the others as in `defaults`.
+    /// Returns the variants in effect. Feature levels override the corresponding values in `defaults`.
     #[must_use]
     pub fn variants(&self, defaults: Variants) -> Variants {
         let mut variants = defaults;
         for (name, level) in &self.features {
-            variants.set_level(name, *level).expect("only levels that exist are written");
+            variants.set_level(name, *level).expect("the controller writes only valid feature levels");
         }
         variants
     }
 
-    /// The dynamic configuration of a topic, a broker, all brokers or a group.
+    /// Returns the dynamic configuration of a topic, a broker, all brokers or a group.
     pub fn config_of(&self, resource: &ConfigResource) -> impl Iterator<Item = (&str, &str)> {
         let topic = match resource {
             ConfigResource::Topic(name) => self.topic_by_name(name).map(|topic| &topic.config),
@@ -42,31 +40,31 @@ impl MetadataImage {
         of_topic.chain(of_server.map(|(key, value)| (key.as_str(), value.as_str())))
     }
 
-    /// The dynamic configuration of one broker: each key with its effective value and the layer of that.
+    /// Returns a broker's dynamic configuration, with the effective value and source of each key.
     #[must_use]
     pub fn dynamic_config(&self, broker: BrokerId) -> SortedMap<&str, (&str, ConfigSource)> {
         let mut layers = SortedMap::new();
         let own = ConfigResource::Broker(broker);
-        // In this order, because a broker's own value overrides that for all brokers (KIP-226).
+        // Apply the per-broker values last, because they override the cluster-wide values (KIP-226).
         for (resource, source) in [(&ConfigResource::Cluster, ConfigSource::DynamicDefault), (&own, ConfigSource::DynamicBroker)] {
             layers.extend(self.config_of(resource).map(|(key, value)| (key, (value, source))));
         }
         layers
     }
 
-    /// A broker's configuration: its file, overridden by the dynamic values for all brokers and for this one.
+    /// Returns a broker's effective configuration by applying the cluster-wide and per-broker dynamic values on top of `file`.
     #[must_use]
     pub fn broker_config(&self, broker: BrokerId, file: &BrokerConfig) -> BrokerConfig {
         let mut config = file.clone();
         for (key, (value, _)) in self.dynamic_config(broker) {
-            // Keys without effect here, and those that set a topic default, set nothing of the broker's own.
+            // Ignore errors, because unmodeled keys and topic defaults are not part of the broker configuration.
             let _ = config.set(key, value);
         }
         config
     }
 
-    /// The topic defaults of a server: its file, overridden by the dynamic values for all brokers and, if it is a broker, for
-    /// this one.
+    /// Returns a server's topic defaults by applying the cluster-wide dynamic values on top of `file`. If `broker` is given, that
+    /// broker's dynamic values are applied last.
     #[must_use]
     pub fn topic_defaults(&self, file: &TopicConfig, broker: Option<BrokerId>) -> TopicConfig {
         let mut config = file.clone();
@@ -84,20 +82,21 @@ impl MetadataImage {
 }
 
 impl TopicImage {
-    /// The topic's configuration: a server's defaults ([`MetadataImage::topic_defaults`]), overridden by its own.
+    /// Returns the topic's effective configuration by applying its overrides on top of a server's defaults
+    /// ([`MetadataImage::topic_defaults`]).
     #[must_use]
     pub fn effective_config(&self, defaults: &TopicConfig) -> TopicConfig {
         let mut config = defaults.clone();
         for (key, value) in &self.config {
-            // Keys without effect here were accepted at creation and set nothing.
+            // Ignore errors, because a topic can have valid Kafka keys that the simulator does not model.
             let _ = config.set(key, value);
         }
         config
     }
 }
 
-/// Sets a topic default by the name that it has for servers (`log.roll.hours` for `segment.ms`); ignores other keys of servers.
-/// Errors: the value is not valid for the key.
+/// Sets a topic default using its server-level key, such as `log.roll.hours` for `segment.ms`. Other server keys are ignored.
+/// Returns an error if the value is invalid for the key.
 pub(in crate::controller) fn set_topic_default(config: &mut TopicConfig, key: &str, value: &str) -> Result<(), ConfigError> {
     let Lookup::TopicDefault(synonym) = Owner::Broker.lookup(key) else { return Ok(()) };
     let scaled = value.parse::<u64>().ok().filter(|_| synonym.factor > 1).map(|units| units.saturating_mul(synonym.factor));

@@ -1,9 +1,10 @@
-//! Indexes of the partitions by broker, so that a change of a broker costs as much as the partitions it concerns, not a walk over
-//! the whole cluster.
+//! Secondary indexes over the partitions in an image.
 //!
-//! Invariant: the index depends on the partitions alone: rebuilding it gives the same (the property tests compare images).
+//! The indexes let the controller handle a broker state change by visiting only the affected partitions instead of scanning the
+//! whole cluster.
 //!
-//! Called by: [`super::MetadataImage`], for every partition that is created, changed or deleted.
+//! Invariant: the indexes depend only on the partitions, so rebuilding them gives the same result. The property tests verify this
+//! invariant by comparing images.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -12,9 +13,9 @@ use tribunal_model::ids::{BrokerId, TopicPartition};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Index {
-    /// The partitions in whose ISR or eligible replicas (KIP-966) a broker is.
+    /// For each broker, the partitions whose ISR or ELR (KIP-966) includes that broker.
     members: SortedMap<BrokerId, SortedSet<TopicPartition>>,
-    /// The number of partitions that a broker leads.
+    /// The number of partitions that each broker leads.
     leads: SortedMap<BrokerId, usize>,
     leaderless: SortedSet<TopicPartition>,
     /// The partitions that are not led by their preferred leader.
@@ -23,7 +24,8 @@ pub(super) struct Index {
 }
 
 impl Index {
-    /// Updates the index after a partition changed; `None` is a partition that does not exist.
+    /// Updates the indexes after a partition change. `before` is `None` for a new partition, and `now` is `None` for a deleted
+    /// partition.
     pub(super) fn update(&mut self, partition: TopicPartition, before: Option<&PartitionFacts>, now: Option<&PartitionFacts>) {
         let members = |facts: Option<&PartitionFacts>| facts.map_or_else(Default::default, |facts| facts.isr.union(facts.elr));
         let (old, new) = (members(before), members(now));
@@ -75,7 +77,7 @@ fn recount(counts: &mut SortedMap<BrokerId, usize>, before: Option<BrokerId>, no
         *counts.entry(broker).or_insert(0) += 1;
     }
     if let Some(broker) = before {
-        let count = counts.get_mut(&broker).expect("a counted partition has an entry");
+        let count = counts.get_mut(&broker).expect("every partition leader has a count in the index");
         *count -= 1;
         if *count == 0 {
             counts.remove(&broker);

@@ -1,22 +1,27 @@
-//! The metadata as a value: brokers, topics, partitions, configurations, features. Every controller and every broker has one,
-//! each as of the records that it has applied: some lag behind others, as in Kafka.
+//! The metadata image, an in-memory view of the cluster's brokers, topics, partitions, configurations and features.
 //!
-//! * `apply`: applying records. `partition`: the state of one partition. `configs`: layers of configuration, features.
-//!   `snapshot`: an image as records, and back. `index`: the partitions that concern a broker.
+//! In KRaft, the controller does not push metadata to brokers (KIP-631). Instead, every controller and broker builds its own image
+//! by applying the records of the metadata log in order. Servers apply the log at different speeds, so some images lag behind
+//! others, as in Kafka. A server that is too far behind loads a snapshot and compares the new image with its old image to find out
+//! what changed.
 //!
-//! Invariant: an image depends on the records below its `end` alone: [`MetadataImage::apply`] takes an offset and a record, so a
-//! replay gives the same image, and a snapshot replaces its records. A leader is in the ISR. Epochs never decrease. A topic id is
-//! used once.
+//! Invariant: an image depends only on the records below its `end` offset. [`MetadataImage::apply`] takes only an offset and a
+//! record, so replaying the log or loading a snapshot produces the same image. A partition's leader is always in its ISR, epochs
+//! never decrease, and topic IDs are never reused.
 //!
-//! A clone copies a pointer for each topic, broker and configuration; partitions are shared until they change.
+//! Cloning an image copies one pointer per topic, broker and configuration. Clones share their partitions until a partition
+//! changes.
 //!
-//! Called by: [`super::Controller`] when it writes a record or a record is committed, the brokers when one is committed.
-//! Source: KIP-631.
+//! The simulator does not model quotas, client configurations, delegation tokens or controller registrations.
 //!
-//! Not modelled: quotas, client configurations, delegation tokens, controller registrations.
+//! * `apply` applies records to an image.
+//! * `partition` applies and validates changes to a single partition.
+//! * `configs` resolves dynamic configuration and feature levels.
+//! * `snapshot` converts an image to and from snapshot records.
+//! * `index` finds the partitions affected by a broker.
 //!
-//! Tests: situations in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum` (snapshots); laws in
-//! `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.
+//! Tests: golden scripts in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum` (snapshots); property
+//! tests in `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.
 
 mod apply;
 mod configs;
@@ -38,7 +43,7 @@ pub use apply::Change;
 pub(super) use configs::set_topic_default;
 use index::Index;
 
-/// The metadata up to `end`.
+/// The cluster metadata that results from applying all records below offset `end`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataImage {
     brokers: SortedMap<BrokerId, BrokerImage>,
@@ -46,10 +51,10 @@ pub struct MetadataImage {
     active: BrokerSet,
     topics: SortedMap<TopicId, Arc<TopicImage>>,
     names: SortedMap<String, TopicId>,
-    /// The partitions of each topic, indexed by number.
+    /// The partitions of each topic, in partition index order.
     partitions: SortedMap<TopicId, Arc<Vec<Arc<PartitionFacts>>>>,
     index: Arc<Index>,
-    /// The dynamic configuration of brokers and of the cluster; a topic's is in its image.
+    /// The dynamic configuration of brokers, groups and the cluster. Topic overrides are stored in each topic's image.
     configs: SortedMap<ConfigResource, SortedMap<String, String>>,
     features: SortedMap<String, u16>,
     acls: Arc<Acls>,
@@ -62,89 +67,90 @@ pub struct MetadataImage {
 /// A registered broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerImage {
-    /// The incarnation that is registered.
+    /// The incarnation of the broker process that registered.
     pub incarnation: Incarnation,
     pub epoch: BrokerEpoch,
-    /// Its `broker.rack`.
+    /// The broker's `broker.rack` setting.
     pub rack: Option<Arc<String>>,
-    /// Not alive.
+    /// Whether the broker is fenced, which means that the controller does not consider it alive.
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
-    /// Its replicas in a failed log directory: they can neither lead nor be in sync.
+    /// The broker's replicas in failed log directories. An offline replica cannot be a leader or an ISR member.
     pub offline: Arc<SortedSet<TopicPartition>>,
 }
 
-/// A topic.
+/// The metadata of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicImage {
     pub id: TopicId,
     pub name: String,
     /// The number of partitions.
     pub partitions: u32,
-    /// Its own configuration, as Kafka's keys and values.
+    /// The topic's configuration overrides, as Kafka key-value pairs.
     pub config: Vec<(String, String)>,
 }
 
 impl MetadataImage {
-    /// The offset (exclusive) up to which the image has the log's records.
+    /// Returns the exclusive end offset of the records applied to this image.
     #[must_use]
     pub fn end(&self) -> Offset {
         self.end
     }
 
-    /// A registered broker.
+    /// Returns a broker's registration, or `None` if the broker is not registered.
     #[must_use]
     pub fn broker(&self, broker: BrokerId) -> Option<&BrokerImage> {
         self.brokers.get(&broker)
     }
 
-    /// The registered brokers, in order.
+    /// Returns the registered brokers in ID order.
     pub fn brokers(&self) -> impl Iterator<Item = (BrokerId, &BrokerImage)> {
         self.brokers.iter().map(|(id, broker)| (*id, broker))
     }
 
-    /// The epoch of a broker's registration.
+    /// Returns the epoch of a broker's current registration.
     #[must_use]
     pub fn broker_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         self.broker(broker).map(|broker| broker.epoch)
     }
 
-    /// The registered brokers that are not fenced.
+    /// Returns the registered brokers that are not fenced.
     #[must_use]
     pub fn alive(&self) -> BrokerSet {
         self.alive
     }
 
-    /// Whether a broker is registered and not fenced.
+    /// Returns whether a broker is registered and not fenced.
     #[must_use]
     pub fn is_alive(&self, broker: BrokerId) -> bool {
         self.alive.contains(broker)
     }
 
-    /// The brokers that may lead and join an ISR: alive, and not in controlled shutdown (KIP-841).
+    /// Returns the brokers that can become leaders or join an ISR. An active broker is neither fenced nor in controlled shutdown
+    /// (KIP-841).
     #[must_use]
     pub fn active(&self) -> BrokerSet {
         self.active
     }
 
-    /// A topic by its id.
+    /// Looks up a topic by ID.
     #[must_use]
     pub fn topic(&self, id: TopicId) -> Option<&Arc<TopicImage>> {
         self.topics.get(&id)
     }
 
-    /// A topic by its name.
+    /// Looks up a topic by name.
     #[must_use]
     pub fn topic_by_name(&self, name: &str) -> Option<&Arc<TopicImage>> {
         self.names.get(name).and_then(|id| self.topics.get(id))
     }
 
-    /// Every topic, in the order of creation.
+    /// Returns all topics in creation order.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<TopicImage>> {
         self.topics.values()
     }
 
-    /// The id that the next topic gets.
+    /// Returns the ID to assign to the next topic.
     #[must_use]
     pub fn next_topic_id(&self) -> TopicId {
         self.next_topic_id.max(TopicId(TopicId::METADATA.0 + 1))
@@ -155,49 +161,49 @@ impl MetadataImage {
         &self.acls
     }
 
-    /// What is kept of a user's password.
+    /// Returns the stored SCRAM credential for a user and mechanism.
     #[must_use]
     pub fn credential(&self, user: &str, mechanism: ScramMechanism) -> Option<Credential> {
         self.credentials.get(&(user.to_owned(), mechanism)).copied()
     }
 
-    /// The passwords of all users, in the order of their names.
+    /// Returns all SCRAM credentials, sorted by user name.
     pub fn credentials(&self) -> impl Iterator<Item = (&str, ScramMechanism, Credential)> {
         self.credentials.iter().map(|((user, mechanism), credential)| (user.as_str(), *mechanism, *credential))
     }
 
-    /// The first producer id of the next block.
+    /// Returns the first producer ID of the next block to allocate.
     #[must_use]
     pub fn next_producer_id(&self) -> ProducerId {
         self.next_producer_id
     }
 
-    /// The state of one partition.
+    /// Returns the state of a partition, or `None` if the partition does not exist.
     #[must_use]
     pub fn partition(&self, partition: TopicPartition) -> Option<&Arc<PartitionFacts>> {
         self.partitions.get(&partition.topic)?.get(index_of(partition.partition))
     }
 
-    /// Every partition, in the order of topics and then of numbers.
+    /// Returns all partitions, sorted by topic ID and partition index.
     pub fn partitions(&self) -> impl Iterator<Item = (TopicPartition, &Arc<PartitionFacts>)> {
         let of_topic =
             |topic: TopicId| self.partitions_of(topic).map(move |(index, facts)| (TopicPartition::new(topic, index), facts));
         self.partitions.keys().copied().flat_map(of_topic)
     }
 
-    /// The number of partitions of all topics.
+    /// Returns the total number of partitions across all topics.
     #[must_use]
     pub fn partition_count(&self) -> u64 {
         self.partitions.values().map(|partitions| partitions.len() as u64).sum()
     }
 
-    /// The partitions of one topic, in order.
+    /// Returns the partitions of a topic in index order.
     pub fn partitions_of(&self, topic: TopicId) -> impl Iterator<Item = (PartitionIndex, &Arc<PartitionFacts>)> {
         let all = self.partitions.get(&topic).map_or(&[][..], |partitions| partitions.as_slice());
         (0..).map(PartitionIndex).zip(all)
     }
 
-    /// The partitions in whose ISR, or among whose eligible replicas, a broker is.
+    /// Returns the partitions whose ISR or ELR includes `broker`.
     pub fn partitions_with_member(&self, broker: BrokerId) -> impl Iterator<Item = TopicPartition> {
         self.index.members(broker)
     }
@@ -206,23 +212,23 @@ impl MetadataImage {
         self.index.leaderless()
     }
 
-    /// The partitions that are not led by their preferred leader.
+    /// Returns the partitions that are not led by their preferred leader.
     pub fn displaced(&self) -> impl Iterator<Item = TopicPartition> {
         self.index.displaced()
     }
 
-    /// The partitions with eligible replicas outside the ISR (KIP-966).
+    /// Returns the partitions that have eligible leader replicas (KIP-966).
     pub fn partitions_with_elr(&self) -> impl Iterator<Item = TopicPartition> {
         self.index.with_elr()
     }
 
-    /// Whether a broker leads any partition.
+    /// Returns whether `broker` leads at least one partition.
     #[must_use]
     pub fn leads_anything(&self, broker: BrokerId) -> bool {
         self.index.leads_anything(broker)
     }
 
-    /// Whether a broker's replica of a partition is in a failed log directory.
+    /// Returns whether a broker's replica of a partition is in a failed log directory.
     #[must_use]
     pub fn is_offline(&self, broker: BrokerId, partition: TopicPartition) -> bool {
         self.broker(broker).is_some_and(|broker| broker.offline.contains(&partition))
@@ -230,5 +236,5 @@ impl MetadataImage {
 }
 
 fn index_of(index: PartitionIndex) -> usize {
-    usize::try_from(index.0).expect("a u32 is an index")
+    usize::try_from(index.0).expect("a u32 fits in a usize")
 }

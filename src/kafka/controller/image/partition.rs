@@ -1,19 +1,19 @@
-//! The state of one partition: applying a change, and its invariants.
+//! Applies a change to a partition's state and checks the result.
 //!
-//! Invariant: a leader is in the ISR; ISR and eligible replicas are replicas, and no replica is in both; epochs never decrease.
-//!
-//! Called by: [`super::MetadataImage`]; the controller, when its answer has a state that is not written yet.
+//! Invariant: the leader is in the ISR. The ISR and the ELR are disjoint subsets of the assigned replicas. Epochs never decrease.
 
 use crate::controller::records::{NewLeader, PartitionChange};
 use tribunal_model::event::PartitionFacts;
 
 impl PartitionChange {
-    /// The state after this change: the partition epoch rises by one, and so does the leader epoch if the change names a leader.
+    /// Returns the partition state after this change. The partition epoch is always incremented, and the leader epoch is
+    /// incremented if the change sets or removes the leader.
     #[must_use]
     pub fn applied_to(&self, facts: &PartitionFacts) -> PartitionFacts {
         let (leader, epoch) = match self.leader {
             NewLeader::Same => (facts.leader, facts.epoch),
-            // Also a new epoch, which fences the old leader if it still runs (`PartitionRegistration.merge`).
+            // Removing the leader also increments the epoch, which fences the old leader if it is still running
+            // (`PartitionRegistration.merge`).
             NewLeader::NoLeader => (None, facts.epoch.next()),
             NewLeader::Broker(leader) => (Some(leader), facts.epoch.next()),
         };
@@ -31,13 +31,13 @@ impl PartitionChange {
     }
 }
 
-/// Asserts the invariants.
+/// Panics if the partition state violates an invariant.
 pub(super) fn assert_sound(facts: &PartitionFacts) {
     let replicas = facts.replica_set();
-    assert!(replicas.covers(facts.isr), "only replicas are in sync");
-    assert!(replicas.covers(facts.elr), "only replicas are eligible");
-    assert!(facts.isr.iter().all(|broker| !facts.elr.contains(broker)), "a replica in sync is not in the ELR");
-    assert!(facts.leader.is_none_or(|leader| facts.isr.contains(leader)), "a leader is in the ISR");
-    assert!(replicas.covers(facts.adding), "added replicas are replicas");
-    assert!(replicas.covers(facts.removing), "replicas to be removed are replicas");
+    assert!(replicas.covers(facts.isr), "the ISR must be a subset of the replicas");
+    assert!(replicas.covers(facts.elr), "the ELR must be a subset of the replicas");
+    assert!(facts.isr.iter().all(|broker| !facts.elr.contains(broker)), "the ISR and the ELR must not overlap");
+    assert!(facts.leader.is_none_or(|leader| facts.isr.contains(leader)), "the leader must be in the ISR");
+    assert!(replicas.covers(facts.adding), "the replicas being added must be in the assignment");
+    assert!(replicas.covers(facts.removing), "the replicas being removed must be in the assignment");
 }

@@ -1,9 +1,9 @@
-//! An image as records, and back: the content of a snapshot of the metadata log.
+//! Converts an image to and from the records of a metadata snapshot.
 //!
-//! Invariant: `from_snapshot(image.end(), image.to_records())` is the same image.
+//! A snapshot contains enough records to rebuild the image from scratch. A server loads a snapshot when older log records have been
+//! deleted or were never fetched. See KIP-630 and Kafka's `MetadataImage.write`.
 //!
-//! Called by: the controller and the brokers, when the log's older records were deleted or never fetched. Source: KIP-630;
-//! Kafka's `MetadataImage.write`.
+//! Invariant: `from_snapshot(image.end(), image.to_records())` reproduces the original image.
 
 use std::sync::Arc;
 
@@ -19,18 +19,18 @@ use tribunal_model::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, Produce
 use tribunal_model::protocol::{ConfigResource, CredentialChange};
 
 impl MetadataImage {
-    /// Builds the image of a snapshot, which replaces all records below `end`. Errors: a record cannot be decoded.
+    /// Builds an image from a snapshot that replaces all records below `end`. Returns an error if a record cannot be decoded.
     pub fn from_snapshot(end: Offset, records: &[Bytes]) -> Result<Self, StorageError> {
         let mut image = Self::default();
         for bytes in records {
-            // Not `apply`, which checks offsets: the records of a snapshot have none in the log.
+            // Bypass the offset checks in `apply`, because snapshot records have no log offsets.
             image.apply_record(&MetadataRecord::decode(bytes)?);
         }
         image.end = end;
         Ok(image)
     }
 
-    /// The records that build this image from nothing.
+    /// Returns the records that rebuild this image from scratch.
     #[must_use]
     pub fn to_records(&self) -> Vec<MetadataRecord> {
         let mut records = Vec::new();
@@ -79,21 +79,21 @@ impl MetadataImage {
             let (broker, epoch, next) = (BrokerId(0), BrokerEpoch(0), self.next_producer_id);
             records.push(MetadataRecord::ProducerIds(ProducerIdsRecord { broker, epoch, next }));
         }
-        // The ids of deleted topics are in no other record, and must not be used again (KIP-516).
+        // No other record preserves the IDs of deleted topics, and those IDs must never be reused (KIP-516).
         if self.next_topic_id > TopicId::METADATA {
             records.push(MetadataRecord::TopicIdsGiven(self.next_topic_id));
         }
         records
     }
 
-    /// The differences to an earlier image, in an order in which the log could have had them: for a server that loads a snapshot
-    /// instead of the records in between.
+    /// Returns the changes from the `old` image to this image, in an order that could have occurred in the log. A server needs
+    /// these changes when it loads a snapshot instead of replaying the intervening records.
     #[must_use]
     pub fn changes_since(&self, old: &Self) -> Vec<Change> {
         let mut changes = Vec::new();
         self.feature_changes(old, &mut changes);
         self.broker_changes(old, &mut changes);
-        // Before the new topics, because one of these may have the name of a deleted one.
+        // Report deletions first, because a new topic may reuse the name of a deleted topic.
         for topic in old.topics().filter(|topic| self.topic(topic.id).is_none()) {
             changes.push(Change::TopicDeleted { topic: topic.id, partitions: topic.partitions });
         }
@@ -130,7 +130,7 @@ impl MetadataImage {
 
     fn broker_changes(&self, old: &Self, changes: &mut Vec<Change>) {
         for (broker, now) in self.brokers() {
-            // Another epoch is another process, whose state begins anew.
+            // A different broker epoch means a new incarnation, so the old state does not apply.
             let before = old.broker(broker).filter(|before| before.epoch == now.epoch);
             if before.is_none() {
                 changes.push(Change::BrokerRegistered(broker));
@@ -153,7 +153,7 @@ impl MetadataImage {
         let before: &[_] = old.partitions.get(&topic).map_or(&[], |partitions| partitions.as_slice());
         let now: &[_] = self.partitions.get(&topic).map_or(&[], |partitions| partitions.as_slice());
         for (number, facts) in now.iter().enumerate() {
-            let index = u32::try_from(number).expect("a topic's partitions are counted by a u32");
+            let index = u32::try_from(number).expect("a partition index fits in a u32");
             let partition = TopicPartition::new(topic, PartitionIndex(index));
             match before.get(number) {
                 None => changes.push(Change::PartitionCreated(partition, Arc::clone(facts))),

@@ -1,16 +1,16 @@
-//! The records of the metadata log. Each is one change that the controller decided.
+//! The records of the metadata log and their binary encoding.
 //!
-//! Invariant: [`MetadataRecord::decode`] returns exactly what [`MetadataRecord::encode`] was given, rejects everything else with
-//! a [`StorageError`], and never panics.
+//! The controller expresses each decision as one or more metadata records, and each record describes a single change (KIP-631). An
+//! encoded metadata record is stored as the value of an ordinary Kafka record in `__cluster_metadata-0`. Brokers and controllers
+//! decode the records and apply them in order to build their metadata images. The quorum's control records, such as LeaderChange,
+//! never reach this module (see [`crate::raft`]).
 //!
-//! A metadata record is the value of a record in a record batch of `__cluster_metadata-0`. The quorum's own LeaderChange is a
-//! control record, which this module never sees (see [`crate::raft`]).
+//! Invariant: [`MetadataRecord::decode`] is the exact inverse of [`MetadataRecord::encode`]. Decoding any other input returns a
+//! [`StorageError`] and never panics.
 //!
-//! Kafka differs: it encodes records as generated flexible messages; here they have a compact format with a tag per kind and a
-//! version. The configuration of a new topic is part of its topic record, and offline replicas are listed one by one, where Kafka
-//! lists directories.
-//!
-//! Called by: [`super::Controller`] (both ways), the brokers (decode). Source: KIP-631.
+//! Kafka differs: Kafka encodes metadata records as generated messages with flexible versions, whereas the simulator uses a compact
+//! format with a version and a type tag. The simulator also stores a new topic's configuration in the topic record, and lists
+//! individual offline replicas where Kafka lists directories.
 //!
 //! Tests: encoding and decoding in `tests/machines/units/controller_records.rs`.
 
@@ -25,39 +25,41 @@ use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Incarnation, Produce
 use tribunal_model::protocol::{ConfigResource, CredentialChange};
 use tribunal_model::security::Acl;
 
-/// The version of the records' format.
+/// The version of the record format.
 const VERSION: u8 = 1;
 
-/// One change of the cluster's metadata.
+/// A single change to the cluster's metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MetadataRecord {
-    /// A broker registered, and is fenced (in a snapshot: its present state).
+    /// A broker registered and is initially fenced. In a snapshot, this record holds the broker's current state.
     RegisterBroker(BrokerRegistered),
-    /// A registered broker was fenced, unfenced, or began its controlled shutdown.
+    /// A registered broker was fenced, was unfenced or entered controlled shutdown.
     BrokerRegistrationChange(RegistrationChange),
-    /// A topic was created; its partitions follow.
+    /// A topic was created. Separate records create its partitions.
     Topic(NewTopicRecord),
     /// A partition was created.
     Partition(NewPartition),
-    /// The leader, ISR, eligible replicas or assignment of a partition changed.
+    /// A partition's leader, ISR, eligible leader replicas or assignment changed.
     PartitionChange(PartitionChange),
-    /// A topic was deleted with all its partitions.
+    /// A topic and all of its partitions were deleted.
     RemoveTopic(TopicRemoved),
     /// A configuration value changed.
     Config(ConfigRecord),
     /// The level of a feature changed.
     FeatureLevel(FeatureLevelRecord),
-    /// A block of producer ids was allocated.
+    /// A block of producer IDs was allocated to a broker.
     ProducerIds(ProducerIdsRecord),
-    /// These replicas of a broker are in a failed log directory.
+    /// A broker reported that some of its replicas are in a failed log directory.
     OfflineReplicas(OfflineReplicasRecord),
-    /// Topic ids below this one have been used. Only in snapshots: in the log it follows from the topic records.
+    /// All topic IDs below this ID have been used. This record appears only in snapshots, because in the log the topic records
+    /// provide the same information.
     TopicIdsGiven(TopicId),
-    /// An ACL was created (`true`) or deleted.
+    /// An ACL was created (`true`) or deleted (`false`).
     Acl(Arc<Acl>, bool),
     /// A password was set or deleted.
     Credential(CredentialChange),
-    /// Nothing changed. Written regularly, so that a quorum that cannot commit any more notices it (KIP-835).
+    /// A record with no effect. The controller writes no-op records periodically to detect when the quorum can no longer commit
+    /// (KIP-835).
     NoOp,
 }
 
@@ -65,15 +67,15 @@ pub enum MetadataRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerRegistered {
     pub broker: BrokerId,
-    /// The incarnation that registered.
+    /// The incarnation of the broker process that registered.
     pub incarnation: Incarnation,
-    /// The broker epoch: the offset of this record.
+    /// The broker epoch, which equals the offset of this record.
     pub epoch: BrokerEpoch,
-    /// Its `broker.rack`.
+    /// The broker's `broker.rack` setting.
     pub rack: Option<Arc<String>>,
-    /// The shutdown before was unclean (KIP-966). Only this record has it, not the image.
+    /// Whether the broker's previous shutdown was unclean (KIP-966). This flag is not stored in the metadata image.
     pub unclean: bool,
-    /// It is fenced, like every new registration.
+    /// Whether the broker is fenced. A newly registered broker is always fenced.
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
 }
@@ -84,106 +86,106 @@ pub struct RegistrationChange {
     pub broker: BrokerId,
     pub epoch: BrokerEpoch,
     pub fenced: bool,
-    /// It is in controlled shutdown, and is not elected as a leader.
+    /// Whether the broker is in controlled shutdown, during which it cannot be elected as a leader.
     pub in_controlled_shutdown: bool,
 }
 
-/// A new topic.
+/// The record that creates a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopicRecord {
     pub name: String,
     pub id: TopicId,
-    /// Its own configuration, as Kafka's keys and values.
+    /// The topic's configuration overrides, as Kafka key-value pairs.
     pub config: Vec<(String, String)>,
 }
 
-/// A new partition.
+/// The record that creates a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewPartition {
     pub partition: TopicPartition,
-    /// Its initial state.
+    /// The partition's initial state.
     pub facts: Arc<PartitionFacts>,
 }
 
-/// A change of a partition. The partition epoch rises by one, and so does the leader epoch if the leader is set. Fields that are
-/// `None` do not change.
+/// A change to a partition. Applying the change increments the partition epoch, and also increments the leader epoch if the change
+/// sets or removes the leader. Fields that are `None` are left unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionChange {
     pub partition: TopicPartition,
     /// The new leader.
     pub leader: NewLeader,
-    /// The new ISR; empty only if eligible leader replicas are on (KIP-966).
+    /// The new ISR, which can be empty only if eligible leader replicas are enabled (KIP-966).
     pub isr: Option<BrokerSet>,
     /// The eligible leader replicas (KIP-966).
     pub elr: Option<BrokerSet>,
-    /// The last known leader, while there is none.
+    /// The last known leader, which is recorded only while the partition has no leader.
     pub last_known_elr: Option<BrokerSet>,
-    /// The replicas, the preferred leader first.
+    /// The assigned replicas, starting with the preferred leader.
     pub replicas: Option<Vec<BrokerId>>,
-    /// The replicas that a reassignment adds.
+    /// The replicas being added by a reassignment.
     pub adding: Option<BrokerSet>,
-    /// The replicas that a reassignment removes.
+    /// The replicas being removed by a reassignment.
     pub removing: Option<BrokerSet>,
 }
 
-/// The leader after a change.
+/// A partition's leader after a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NewLeader {
-    /// The same as before, in the same epoch.
+    /// The leader and the leader epoch are unchanged.
     Same,
-    /// There is no leader.
+    /// The partition has no leader.
     NoLeader,
-    /// This broker, in a new epoch, even if it is the old leader.
+    /// The given broker leads in a new leader epoch, even if it was already the leader.
     Broker(BrokerId),
 }
 
-/// A deleted topic.
+/// The record that deletes a topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TopicRemoved {
     pub topic: TopicId,
 }
 
-/// A value of a configuration.
+/// The record that sets or removes one configuration value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigRecord {
-    /// The topic or broker, or the whole cluster.
+    /// The topic, broker, group or cluster that the value applies to.
     pub resource: ConfigResource,
-    /// Kafka's key.
+    /// The Kafka configuration key.
     pub key: String,
-    /// Its value; `None` removes it, so that the next layer counts.
+    /// The new value. `None` removes the value, so that the next level of configuration applies.
     pub value: Option<String>,
 }
 
-/// A feature's level.
+/// The record that sets a feature level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureLevelRecord {
     pub name: String,
-    /// The index of its value, 0 being the oldest rule.
+    /// The index of the selected variant value. Level 0 is the oldest behavior.
     pub level: u16,
 }
 
-/// An allocated block of producer ids.
+/// The record that allocates a block of producer IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProducerIdsRecord {
-    /// The broker that got it.
+    /// The broker that received the block.
     pub broker: BrokerId,
     pub epoch: BrokerEpoch,
-    /// The first id of the next block.
+    /// The first producer ID of the next block.
     pub next: ProducerId,
 }
 
 impl ProducerIdsRecord {
-    /// The size of a block. A constant in Kafka, too.
+    /// The number of producer IDs in a block. Kafka also hard-codes this size.
     pub const BLOCK: u32 = 1_000;
 }
 
-/// The replicas that a broker cannot serve, because their disk failed.
+/// The replicas that a broker cannot serve because their disk has failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OfflineReplicasRecord {
     pub broker: BrokerId,
-    /// The broker epoch; the next registration clears them.
+    /// The broker epoch. The broker's next registration clears its offline replicas.
     pub epoch: BrokerEpoch,
-    /// All offline replicas, those reported earlier included, in order.
+    /// A sorted list of all the broker's offline replicas, including replicas that were reported earlier.
     pub partitions: Vec<TopicPartition>,
 }
 
@@ -199,7 +201,7 @@ record_fields!(ProducerIdsRecord { broker, epoch, next });
 record_fields!(OfflineReplicasRecord { broker, epoch, partitions });
 
 impl PartitionChange {
-    /// An empty change, to be filled in.
+    /// Creates a change that modifies no fields, for use as a starting point.
     #[must_use]
     pub fn nothing(partition: TopicPartition) -> Self {
         let (leader, isr, elr, last_known_elr) = (NewLeader::Same, None, None, None);
@@ -229,7 +231,7 @@ impl Field for NewLeader {
 }
 
 impl MetadataRecord {
-    /// The record as the value of a record in the log.
+    /// Encodes this metadata record as the value of a log record.
     #[must_use]
     pub fn encode(&self) -> Bytes {
         let mut out = vec![VERSION];
@@ -252,8 +254,8 @@ impl MetadataRecord {
         Bytes::from(out)
     }
 
-    /// Reads a record back. Errors: [`StorageError::Truncated`] when the bytes end early, [`StorageError::Corrupt`] when they are of
-    /// another version, say nothing known, name a broker that cannot be, or go on after the record.
+    /// Decodes a metadata record. Returns [`StorageError::Truncated`] if the input ends early. Returns [`StorageError::Corrupt`] if
+    /// the input has an unknown version or tag, an out-of-range broker ID or trailing bytes.
     pub fn decode(bytes: &Bytes) -> Result<Self, StorageError> {
         let mut input: &[u8] = bytes;
         let version = u8::take(&mut input)?;
@@ -287,7 +289,8 @@ impl MetadataRecord {
         }
     }
 
-    /// Every broker named singly (an ISR is a set, which holds only what can be).
+    /// Returns the broker IDs that need a range check. Broker sets such as the ISR are skipped, because they can hold only valid
+    /// IDs.
     fn brokers(&self) -> impl Iterator<Item = BrokerId> {
         let (one, replicas): (Option<BrokerId>, &[BrokerId]) = match self {
             Self::RegisterBroker(record) => (Some(record.broker), &[]),
