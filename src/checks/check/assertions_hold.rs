@@ -1,8 +1,8 @@
-//! `assertions-hold`: no assertion of the program failed.
+//! `assertions-hold`: no assertion in the simulator fails.
 //!
-//! A failed assertion is a bug of the simulation, never Kafka's behaviour.
+//! A failed assertion always indicates a bug in the simulator and never reflects Kafka's behavior.
 //!
-//! Violated: at `AssertionFailed`, which ends the run. Always exercised.
+//! The check fails at an `AssertionFailed` event, which ends the run. Every run exercises this check.
 
 use super::finding::{CheckContext, ClaimPromise, Finding};
 use super::list::{Check, RunEnd, Shared};
@@ -15,7 +15,7 @@ pub(super) struct AssertionsHold(Finding);
 impl Check for AssertionsHold {
     const CLAIM: Claim = Claim {
         name: "assertions-hold",
-        sentence: "No assertion of the program failed.",
+        sentence: "No assertion in the simulator fails.",
         needs: "processes started",
         unexercised: "no process was started",
         advisory: false,
@@ -28,7 +28,7 @@ impl Check for AssertionsHold {
     fn observe(&mut self, ctx: CheckContext<'_>, _shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::World(WorldFact::AssertionFailed { message }) => {
-                let detail = format!("{}: {message}", ctx.names.process(ctx.event.process));
+                let detail = format!("an assertion failed in {}: {message}", ctx.names.process(ctx.event.process));
                 self.0.violate(ctx, None, detail);
             }
             _ => self.0.judge(),

@@ -1,9 +1,8 @@
-//! What an event changes in the shared state.
+//! The changes that an event makes to the state that all checks share.
 //!
-//! One event can change several things, one after the other: a new leader first counts as one, then what its log lacks is given up.
-//! Each check is told of each change at the moment at which the state is so, and ignores what does not concern it.
-//!
-//! Called by: `state`, which tells; [`Check::follow`](super::list::Check::follow), which listens.
+//! One event can cause several changes in sequence. For example, a new leader is recorded first, and then the records that are
+//! missing from its log are removed from the committed log. The shared state calls [`Check::follow`](super::list::Check::follow) on
+//! every check at each change, and each check ignores the changes that are irrelevant to it.
 
 use super::KafkaFault;
 use super::clients::sends::{Disorder, Foreign, Stored};
@@ -17,14 +16,14 @@ use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 
 #[derive(Clone, Copy)]
 pub(super) enum ObservedChange<'a> {
-    /// The process waited for its disk until now.
+    /// The process has resumed after a disk stall.
     DiskAnswered,
-    /// The disk returned other bytes than were written, which explains what was found at this moment.
+    /// The disk returned different bytes than were written, which explains any violation found at the same instant.
     DiskLied {
         partition: TopicPartition,
     },
 
-    /// The process is about to append.
+    /// The process is about to append a batch.
     Appending {
         partition: TopicPartition,
     },
@@ -47,17 +46,18 @@ pub(super) enum ObservedChange<'a> {
         epoch: LeaderEpoch,
         start: Offset,
     },
-    /// `is_anew`: the log begins there, since it ended before.
+    /// The log start offset advanced. `is_anew` is true if the log ended before `start` and therefore restarts empty at that
+    /// offset.
     StartAdvanced {
         partition: TopicPartition,
         start: Offset,
         is_anew: bool,
     },
-    /// The log that was read from the disk is not in the state yet.
+    /// A log has been read from disk, but the shared state does not include the recovered log yet.
     Recovering {
         recovery: &'a RecoveryFacts,
     },
-    /// `gone`: the offsets that an unreported cleaning had removed.
+    /// A log was recovered. `gone` lists the offsets that an unreported cleaning had removed.
     Recovered {
         recovery: &'a RecoveryFacts,
         gone: &'a [Offset],
@@ -70,11 +70,12 @@ pub(super) enum ObservedChange<'a> {
         partition: TopicPartition,
         epoch: LeaderEpoch,
     },
-    /// It leads in the newest epoch, so its log decides what there is. What it lacks is not given up yet.
+    /// The process is the leader of the newest epoch, so its log is authoritative. The records that are missing from its log have
+    /// not been removed from the committed log yet.
     Leads {
         partition: TopicPartition,
     },
-    /// The committed log ends at `from` now, since the leader of `epoch` lacks the rest. Mostly `lost` is empty.
+    /// The committed log was truncated to `from` because the leader of `epoch` lacks the later records. `lost` is usually empty.
     GaveUp {
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -84,7 +85,7 @@ pub(super) enum ObservedChange<'a> {
     HighWatermarkAdvancing {
         partition: TopicPartition,
     },
-    /// The leader of `epoch` has committed its log below `end`. `stored`: the records that nobody had committed before.
+    /// The leader of `epoch` committed its log below `end`. `stored` describes the records that were committed for the first time.
     Committed {
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -92,13 +93,14 @@ pub(super) enum ObservedChange<'a> {
         commit: &'a CommitAdvance,
         stored: Option<&'a Stored>,
     },
-    /// A high watermark, an ISR or a leader has changed, or records were removed.
+    /// The leaders were compared with the ISR because a high watermark, an ISR or a leader changed, or because records were
+    /// removed.
     IsrCompared {
         partition: TopicPartition,
         comparison: &'a IsrComparison,
     },
 
-    /// The controller's decision; `before` is the one until now.
+    /// The controller changed the partition's metadata. `before` holds the previous metadata.
     PartitionChanged {
         partition: TopicPartition,
         before: Option<&'a PartitionFacts>,
@@ -110,44 +112,45 @@ pub(super) enum ObservedChange<'a> {
         topic: TopicId,
     },
 
-    /// A record was acknowledged with its offset. `order`: the number of neighbours that stand in the order of their sends, or two
-    /// that do not.
+    /// A record was acknowledged with an offset. `order` holds the number of adjacent sends that were stored in the correct order,
+    /// or a pair of sends that were reordered.
     Acknowledged {
         partition: TopicPartition,
         record: AckedRecord,
         order: Result<usize, Disorder>,
     },
-    /// A poll has returned records; `foreign` is the first one that should not be there.
+    /// A poll returned records. `foreign` is the first record that was never sent, or that was read more often than it was sent.
     Read {
         foreign: Option<Foreign>,
     },
 
-    /// Batches of a transaction were committed or aborted. `records` are those whose application is known, with its transaction.
+    /// The batches of a transaction were committed or aborted. `records` lists the records that a known application sent, each with
+    /// the index of its transaction.
     TransactionEnded {
         partition: TopicPartition,
         is_committed: bool,
         batches: &'a [(Offset, Offset)],
         records: &'a [(usize, Offset)],
     },
-    /// An application knows how its transaction ended.
+    /// An application learned the outcome of its transaction.
     TransactionAnswered {
         transaction: usize,
     },
 
-    /// A quiet time has passed. `unsettled`: what should have come to rest by now.
+    /// A quiet period has passed. `unsettled` describes the first part of the cluster that has failed to converge.
     QuietTimeEnded {
         unsettled: Option<&'a Unsettled>,
-        /// Apache Kafka would not have come to rest either.
+        /// The known bug that would also keep Apache Kafka from converging, if any.
         fault: Option<KafkaFault>,
     },
-    /// A group has another assignment, although nothing has changed since it was stable.
+    /// A stable group received a new assignment although nothing had changed.
     AssignmentChanged {
         group: &'a GroupId,
     },
 }
 
 impl ObservedChange<'_> {
-    /// Whether a log of metadata was appended to or recovered.
+    /// Returns whether this change is an append to the metadata log or a recovery of that log.
     pub(super) fn is_of_metadata(self) -> bool {
         match self {
             ObservedChange::Appended { partition, .. } => partition == TopicPartition::METADATA,

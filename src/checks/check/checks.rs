@@ -1,9 +1,7 @@
-//! All checks of a run, which are fed with its events.
+//! Passes the events of a run to all checks.
 //!
-//! Each event reaches a check in three ways, of which it uses what it needs: `before` the shared state has taken it up, by the
-//! changes of the state that it `follow`s, and when all is done (`observe`).
-//!
-//! Called by: `sim` while a run goes on, and the commands that judge a saved trace.
+//! A check can see an event at three points: before the shared state applies the event (`before`), at each resulting state change
+//! (`follow`), and after the event has been applied (`observe`). Each check implements only the methods that it needs.
 
 use super::CheckResult;
 use super::account::losses::Losses;
@@ -20,7 +18,7 @@ use crate::trace::Names;
 use tribunal_model::event::{ConnectionNumber, Event, Fact, NetworkFact};
 use tribunal_model::time::Duration;
 
-/// All checks of a run, and the state that they share.
+/// All checks of a run, together with their shared state.
 #[derive(Clone, Debug, Default)]
 pub struct Checks {
     pub(super) state: SharedState,
@@ -29,18 +27,18 @@ pub struct Checks {
 }
 
 impl Checks {
-    /// Checks for a run with these promises.
+    /// Creates the checks for a run with the given guarantees.
     #[must_use]
     pub fn new(promises: Promises) -> Self {
         Self { checks: CheckList::new(&promises), state: SharedState::new(promises), account: None }
     }
 
-    /// Also keeps the account of the clients from here on.
+    /// Starts collecting the client summary.
     pub fn keep_account(&mut self) {
         self.account = Some(Box::new(AccountFold::new(&self.state.promises.begins)));
     }
 
-    /// Also keeps the account of applications that are connected over sockets.
+    /// Starts collecting the client summary for external clients that connect over TCP.
     pub(super) fn keep_account_of_applications(&mut self) {
         self.account = Some(Box::new(AccountFold::of_applications()));
     }
@@ -53,7 +51,7 @@ impl Checks {
         self.account.as_ref().map(|account| &account.losses)
     }
 
-    /// The account so far, if it is kept.
+    /// Returns the client summary so far, or `None` if no summary is being collected.
     #[must_use]
     pub fn account(&self) -> Option<Account> {
         let report = self.account.as_ref().map(|account| account.report(&self.state.ledger, &self.state.names));
@@ -61,13 +59,13 @@ impl Checks {
         report.map(|account| Account { without_quorum: Duration(leaderless), ..account })
     }
 
-    /// The names in the events so far.
+    /// Returns the topic and client names that have appeared in events so far.
     #[must_use]
     pub fn names(&self) -> &Names {
         &self.state.names
     }
 
-    /// What is known of the run so far, for a check of your own.
+    /// Returns the current state of the run, for use in custom checks.
     #[must_use]
     pub fn state(&self) -> RunState<'_> {
         RunState(self)
@@ -78,32 +76,33 @@ impl Checks {
         &self.state.counts
     }
 
-    /// How many acknowledged records the first leader without one of them lacks. Later losses are not counted.
+    /// Returns the number of acknowledged records that were lost in the first data loss. Later losses are not counted.
     #[must_use]
     pub fn lost_records(&self) -> u64 {
         self.checks.any_ack_durable.0.lost
     }
 
-    /// How many records were stored again, beyond what their applications had sent.
+    /// Returns the number of duplicates, which are records that were stored more often than their applications sent them.
     #[must_use]
     pub fn stored_again(&self) -> u64 {
         self.checks.no_duplicates.copies
     }
 
-    /// How long partitions of each group had no owner, once the run has ended.
+    /// Returns how long the partitions of each group had no owner. Call this method after the run has ended.
     #[must_use]
     pub fn idle_times(&self) -> Vec<IdleTime> {
         self.state.idle_times.of_groups()
     }
 
-    /// Judges an event. Events come in the order of their steps.
+    /// Evaluates an event. Events must be passed in step order.
     pub fn observe(&mut self, event: &Event) {
         self.observe_from(event, ConnectionNumber::default());
     }
 
-    /// `sender`: the connection of the record that the event may tell of.
+    /// Evaluates an event. If the event concerns a record, `sender` is the connection that the record was sent on.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber) {
-        // Two thirds of all events. The copy of `judge` here is compiled for them alone, and most of it vanishes.
+        // Message events make up two thirds of all events. The compiler specializes this inlined call to `judge` for them and
+        // removes most of its code.
         if let Fact::Network(fact @ (NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. })) = &event.fact {
             self.judge(event);
             if let Some(account) = &mut self.account {
@@ -135,7 +134,7 @@ impl Checks {
         checks.count(&mut state.counts);
     }
 
-    /// The table of checks, in the order of [`super::CLAIMS`].
+    /// Returns the results of all checks, in the order of [`super::CLAIMS`].
     #[must_use]
     pub fn finish(self) -> Vec<CheckResult> {
         let SharedState { promises, ledger, live, names, .. } = &self.state;

@@ -1,23 +1,23 @@
-//! `converges`: after the last fault heals all promised progress happens in time.
+//! `converges`: the cluster recovers within `heal-time` after the last fault ends.
 //!
-//! Promises: after a quiet `heal-time` (no fault began, lasted or ended, no process started or died, no application sent anything
-//! new),
+//! A *quiet period* is a span of `heal-time` in which no fault starts, continues or ends, no process starts or terminates, and no
+//! application sends a new record. After a quiet period, all of these conditions must be true:
 //!
-//! * the metadata quorum has a leader, if a majority of its voters is up;
-//! * every partition with a live member of its ISR, or a live eligible leader replica, has a leader;
-//! * its ISR is all live replicas whose logs can be read, their logs are equal, and the high watermark is their end (unless the ISR
-//!   is below `min.insync.replicas`: then nothing is committed, KIP-966);
-//! * every send has an answer, and every live broker has the committed metadata;
-//! * no consumer without a group stands still before a record that it may read (`clients::standstill`);
-//! * every group with a live consumer is stable, and stays so until the next disturbance.
+//! * The metadata quorum has a leader if a majority of the voters is running.
+//! * Every partition with a live ISR member or a live eligible leader replica has a leader.
+//! * Each ISR consists of all live replicas with readable logs, and those logs are identical.
+//! * The high watermark equals the log end offset, unless the ISR is smaller than `min.insync.replicas`, in which case nothing is
+//!   committed (KIP-966).
+//! * Every send has completed, and every live broker has applied the committed metadata.
+//! * No standalone consumer is stalled at a readable record (see `clients::standstill`).
+//! * Every group with a live consumer is stable and remains stable until the next disruption.
 //!
-//! Violated: at the first event after such a `heal-time` (or the end of the run) at which one of these does not hold; or at the
-//! first assignment of a group after it was found stable, without a reason (`group::rest`).
+//! The check fails if a condition is false at the first event after a quiet period, or at the end of the run. The check also fails
+//! if a stable group receives a new assignment for no reason (see `group::rest`). The module `shared::quiet` decides when to
+//! evaluate the conditions and when to postpone the evaluation.
 //!
-//! When an examination is due, or put off: `shared::quiet`.
-//!
-//! Not promised: a fault other than a crash never ends, or somebody was refused for a right, a password or a certificate.
-//! Not exercised: no quiet `heal-time` fits before the end.
+//! The guarantee does not apply if a fault other than a crash never ends, or if authentication or authorization failed. The check
+//! is not exercised if the run ends before a quiet period has passed.
 
 use super::change::ObservedChange;
 use super::clients::standstill::Standstill;
@@ -30,7 +30,8 @@ use tribunal_model::event::{Fact, NetworkFact};
 pub(super) struct Converges {
     readers: Standstill,
     finding: Finding,
-    /// Somebody lacked a right, a password or a valid certificate. Time does not heal that, and a client may have ended of it.
+    /// Whether an ACL, a password or a certificate caused a rejection. Such errors do not go away with time and may have terminated
+    /// a client.
     has_refusals: bool,
 }
 
@@ -42,9 +43,9 @@ fn is_refusal(fact: &Fact) -> bool {
 impl Check for Converges {
     const CLAIM: Claim = Claim {
         name: "converges",
-        sentence: "After the last fault heals all promised progress happens in time.",
-        needs: "examinations after a quiet heal-time",
-        unexercised: "the run ended before a quiet heal-time had passed",
+        sentence: "The cluster and its clients recover within heal-time after the last fault ends.",
+        needs: "evaluations after a quiet period",
+        unexercised: "the run ended before the cluster had been quiet for heal-time",
         advisory: false,
     };
 
@@ -73,7 +74,7 @@ impl Check for Converges {
                 self.finding.violate_unless(ctx, fault, *place, detail.clone());
             }
             ObservedChange::AssignmentChanged { group } => {
-                let detail = format!("{group} has another assignment, although nothing changed since it was stable");
+                let detail = format!("group {group} received a new assignment, although nothing had changed since it became stable");
                 self.finding.violate(ctx, None, detail);
             }
             _ => {}
@@ -81,7 +82,7 @@ impl Check for Converges {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let why = if end.promises.never_healed { "a fault is never ended" } else { "somebody was refused" };
+        let why = if end.promises.never_healed { "a fault never ends" } else { "authentication or authorization failed" };
         let promise = ClaimPromise::when(!end.promises.never_healed && !self.has_refusals, why);
         self.finding.result(&Self::CLAIM, promise, end)
     }

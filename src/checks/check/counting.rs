@@ -1,6 +1,4 @@
-//! The events that each count counts.
-//!
-//! Called by: `Checks`, with every event.
+//! Maps each event to the counters that it increments.
 
 use super::counts::Counts;
 use tribunal_model::error::ErrorCode;
@@ -107,7 +105,7 @@ impl Counts {
 
     fn count_controller(&mut self, fact: &ControllerFact) {
         match fact {
-            // Without a leader the event says that none could be elected.
+            // An event without a leader means that no leader could be elected.
             ControllerFact::LeaderElected { leader: Some(_), clean, .. } => {
                 self.elections += 1;
                 self.unclean_elections += u64::from(!clean);
@@ -167,7 +165,7 @@ impl Counts {
     }
 }
 
-/// Whether a commit was refused because of its sender, not because of its time or content.
+/// Returns whether a commit was rejected because its sender was fenced, as opposed to its timing or content.
 fn is_fencing(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -1,34 +1,32 @@
-//! The counts of a run. A run without an election proves nothing about elections.
+//! Counters that show what happened in a run. For example, a run without an election proves nothing about elections.
 //!
-//! A count has a key in `--json` (`isr_changes`) and a name in expectations (`isr-changes`). Names that end in `us` are spans of
-//! simulated time in microseconds, measured by [`crate::check::quorum::quorum_time`] and [`super::group::idle_time`]. All others are counted in
-//! [`super::counting`].
-//!
-//! Called by: `Checks`; `explore` adds the counts of many runs; expectations read them by name.
+//! Each counter has a key in `--json` output (`isr_changes`) and a name in expectations (`isr-changes`). Counters whose names end
+//! in `us` hold simulated time in microseconds and are measured by [`crate::check::quorum::quorum_time`] and
+//! [`super::group::idle_time`]. [`super::counting`] updates all other counters.
 
 macro_rules! counts {
     ($($(#[doc = $doc:literal])+ $name:ident),* $(,)?) => {
-        /// The counts of a run, or of many. Their names are the keys of `counts` in `--json`.
+        /// The counters of one run, or their sums over many runs. The field names are the keys of `counts` in `--json` output.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub struct Counts { $($(#[doc = $doc])+ pub $name: u64),* }
 
         impl Counts {
-            /// The words by which expectations know the counts, with `_` for `-`, in a fixed order.
+            /// The counter names, in a fixed order. Expectations use the same names with `-` instead of `_`.
             pub const NAMES: &'static [&'static str] = &[$(stringify!($name)),*];
 
-            /// Every count with its name, in a fixed order.
+            /// Returns the name and value of every counter, in a fixed order.
             pub fn iter(&self) -> impl Iterator<Item = (&'static str, u64)> {
                 [$((stringify!($name), self.$name)),*].into_iter()
             }
 
-            /// The count of this name, as an expectation (`isr-changes`) or `--json` (`isr_changes`) writes it.
+            /// Returns a counter by its name in expectations (`isr-changes`) or its key in `--json` output (`isr_changes`).
             #[must_use]
             pub fn by_name(&self, name: &str) -> Option<u64> {
                 let is_named = |key: &str| key.bytes().map(dashed).eq(name.bytes().map(dashed));
                 self.iter().find(|(key, _)| is_named(key)).map(|(_, count)| count)
             }
 
-            /// The count of this name, to be set.
+            /// Returns a mutable reference to the counter with this name.
             pub fn by_name_mut(&mut self, name: &str) -> Option<&mut u64> {
                 match name {
                     $(stringify!($name) => Some(&mut self.$name),)*
@@ -36,7 +34,7 @@ macro_rules! counts {
                 }
             }
 
-            /// Adds the counts of another run.
+            /// Adds the counters of another run.
             pub fn add(&mut self, other: &Self) {
                 $(self.$name += other.$name;)*
             }
@@ -44,167 +42,168 @@ macro_rules! counts {
     };
 }
 
-/// A byte of a count's name as an expectation writes it.
+/// Maps `_` to `-`, which is how expectations spell counter names.
 fn dashed(byte: u8) -> u8 {
     if byte == b'_' { b'-' } else { byte }
 }
 
 counts! {
-    /// Partitions that got a leader.
+    /// The number of partition leader elections.
     elections,
-    /// Of these, leaders from outside the ISR.
+    /// The number of elections that chose a leader from outside the ISR.
     unclean_elections,
-    /// Truncations of logs.
+    /// The number of log truncations.
     truncations,
-    /// ISRs that a leader adopted.
+    /// The number of ISR changes that leaders applied.
     isr_changes,
-    /// Brokers fenced.
+    /// The number of times that a broker was fenced.
     fencings,
-    /// Logs recovered from disk.
+    /// The number of logs recovered from disk.
     recoveries,
-    /// Restarts of processes.
+    /// The number of process restarts.
     restarts,
-    /// New assignments of groups.
+    /// The number of new group assignments.
     rebalances,
-    /// Records given to a producer.
+    /// The number of records passed to producers.
     sends,
-    /// Of these, records for the partition that got the most.
+    /// The number of records sent to the busiest partition.
     busiest_partition_sends,
-    /// Batches that producers sent again.
+    /// The number of batches that producers retried.
     retries,
-    /// Records acknowledged.
+    /// The number of acknowledged records.
     acked,
-    /// Records whose producers got no answer: they may or may not be stored.
+    /// The number of records that received no response and may or may not be stored.
     unknown,
-    /// Records refused.
+    /// The number of rejected records.
     failed,
-    /// Records returned by polls.
+    /// The number of records returned by polls.
     reads,
-    /// Messages sent.
+    /// The number of network messages sent.
     messages,
-    /// Messages that never arrived.
+    /// The number of network messages dropped.
     dropped,
-    /// Requests delivered twice.
+    /// The number of requests delivered twice.
     duplicated,
-    /// Files and disks that lost something.
+    /// The number of times that a file or a disk lost data.
     disk_losses,
-    /// Requests that a server refused.
+    /// The number of requests that a broker or controller rejected.
     refusals,
-    /// Leaders elected in the metadata quorum.
+    /// The number of leader elections in the metadata quorum.
     quorum_elections,
-    /// Of these, leaders that resigned because no majority fetched from them.
+    /// The number of quorum leaders that resigned because a majority of the voters had stopped fetching.
     quorum_resignations,
-    /// Votes given.
+    /// The number of votes cast.
     votes,
-    /// Changes of the voters.
+    /// The number of changes to the voter set.
     voter_changes,
-    /// Snapshots of the metadata written.
+    /// The number of metadata snapshots written.
     snapshots_taken,
-    /// Snapshots of the metadata that replaced a log.
+    /// The number of metadata snapshots that replaced a log.
     snapshots_installed,
-    /// Simulated time with more than one live server that acts as the quorum's leader.
+    /// The simulated time during which more than one live node acted as the quorum leader.
     rival_leader_us,
-    /// Simulated time without a live leader of the metadata quorum.
+    /// The simulated time during which the metadata quorum had no live leader.
     leaderless_us,
-    /// Reassignments started.
+    /// The number of partition reassignments started.
     reassignments_started,
-    /// Reassignments completed.
+    /// The number of partition reassignments completed.
     reassignments_completed,
-    /// Reassignments cancelled.
+    /// The number of partition reassignments canceled.
     reassignments_cancelled,
-    /// Unclean shutdowns found at a registration.
+    /// The number of unclean shutdowns detected during broker registration.
     unclean_shutdowns,
-    /// Controlled shutdowns.
+    /// The number of controlled shutdowns.
     shutdowns,
-    /// Crashes.
+    /// The number of process crashes.
     crashes,
-    /// Processes that halted because of an error.
+    /// The number of processes that halted because of an error.
     halts,
-    /// Topics deleted.
+    /// The number of topics deleted.
     topics_deleted,
-    /// Changes of a configuration while the cluster ran.
+    /// The number of dynamic configuration changes.
     config_changes,
-    /// Changes of a feature's level.
+    /// The number of feature level changes.
     feature_changes,
-    /// Replicas that went offline.
+    /// The number of replicas that went offline.
     offline_replicas,
-    /// Logs fenced after a failed append.
+    /// The number of logs fenced after a failed append.
     fenced_logs,
-    /// Log directories that failed.
+    /// The number of log directories that failed.
     failed_directories,
-    /// Advances of a log's start.
+    /// The number of times that a log start offset advanced.
     log_starts_moved,
-    /// Disk calls that failed, of all kinds.
+    /// The total number of disk faults of all kinds.
     disk_faults,
-    /// Writes that failed.
+    /// The number of failed disk writes.
     disk_write_fails,
-    /// Reads that failed.
+    /// The number of failed disk reads.
     disk_read_fails,
-    /// Syncs that failed.
+    /// The number of failed disk syncs.
     disk_sync_fails,
-    /// Syncs reported as successful that were not.
+    /// The number of disk syncs that falsely reported success.
     disk_sync_lies,
-    /// Reads that returned too few bytes.
+    /// The number of disk reads that returned too few bytes.
     disk_short_reads,
-    /// Reads that returned flipped bits.
+    /// The number of disk reads that returned flipped bits.
     disk_bit_rots,
-    /// Writes that went to the wrong place.
+    /// The number of disk writes that went to the wrong location.
     disk_misdirected_writes,
-    /// Writes without enough space.
+    /// The number of writes that failed because the disk was full.
     disk_full,
-    /// Calls that stalled.
+    /// The number of disk operations that stalled.
     disk_stalls,
-    /// Partitions of `__consumer_offsets` loaded by a coordinator.
+    /// The number of `__consumer_offsets` partitions loaded by coordinators.
     coordinator_loads,
-    /// Members that left a group or were removed.
+    /// The number of members that left a group or were removed from it.
     departures,
-    /// Committed offsets, partition by partition.
+    /// The number of committed offsets, counting each partition separately.
     commits,
-    /// Commits refused.
+    /// The number of rejected offset commits.
     refused_commits,
-    /// Commits refused because the member's generation, epoch or static name is not the current one.
+    /// The number of offset commits rejected because the member's generation, epoch or instance ID was stale.
     fenced_commits,
-    /// Committed offsets that expired.
+    /// The number of committed offsets that expired.
     expired_offsets,
-    /// Groups converted to the other protocol.
+    /// The number of groups converted between the classic and consumer protocols.
     protocol_changes,
-    /// Records that applications have processed.
+    /// The number of records that applications processed.
     processed,
-    /// Simulated time in which a partition that a group had begun to read had no owner that knew its position; the sum over all
-    /// partitions of all groups.
+    /// The simulated time during which a partition that a group had started to consume had no owner with a valid position. The time
+    /// is summed over all partitions of all groups.
     partition_idle_us,
-    /// Of this, in classic groups with eager rebalancing.
+    /// The partition idle time in classic groups with eager rebalancing.
     partition_idle_eager_us,
-    /// Of this, in classic groups with cooperative rebalancing (KIP-429).
+    /// The partition idle time in classic groups with cooperative rebalancing (KIP-429).
     partition_idle_cooperative_us,
-    /// Of this, in groups of the consumer protocol (KIP-848).
+    /// The partition idle time in groups that use the consumer protocol (KIP-848).
     partition_idle_consumer_us,
-    /// Segments that retention deleted.
+    /// The number of segments deleted by retention.
     segments_deleted,
-    /// Of these, segments deleted by age before `retention.ms`, by true time.
+    /// The number of segments that time-based retention deleted before `retention.ms` had passed in true simulated time.
     segments_deleted_early,
-    /// Of these, segments deleted by age later than one retention check after `retention.ms`, by true time.
+    /// The number of segments that time-based retention deleted more than one retention check after `retention.ms` had passed in
+    /// true simulated time.
     segments_deleted_late,
-    /// Cleanings completed.
+    /// The number of completed log cleanings.
     cleanings,
-    /// Cleanings failed.
+    /// The number of failed log cleanings.
     failed_cleanings,
-    /// Records removed by cleaners.
+    /// The number of records removed by log cleaners.
     records_cleaned,
-    /// Of these, tombstones past their delete horizon.
+    /// The number of tombstones removed after their delete horizon.
     tombstones_cleaned,
-    /// Unfinished swaps of cleaned segments found at a start.
+    /// The number of unfinished swaps of cleaned segments found at startup.
     swaps_recovered,
-    /// Calls about transactions, polls and admin's requests that failed.
+    /// The number of failed transactional calls, polls and admin requests.
     failed_calls,
-    /// Records refused because their transaction was aborted before they were sent.
+    /// The number of records that failed because their transaction was aborted before they were sent.
     dropped_by_aborts,
-    /// Transactions that an application committed.
+    /// The number of transactions that applications committed.
     transactions_committed,
-    /// Transactions that an application aborted.
+    /// The number of transactions that applications aborted.
     transactions_aborted,
-    /// Transactions that their coordinator aborted after `transaction.timeout.ms`.
+    /// The number of transactions that a coordinator aborted after `transaction.timeout.ms`.
     transactions_timed_out,
-    /// Members that were told that they are none any more.
+    /// The number of times that a consumer learned that it had lost its group membership.
     memberships_lost,
 }

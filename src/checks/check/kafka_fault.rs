@@ -1,33 +1,34 @@
-//! Faults of Apache Kafka itself that the simulated cluster has as well, since it does what Kafka does. Each was seen on Apache Kafka
-//! 4.3.0 and has its story in `scenarios/found`.
+//! Known bugs in Apache Kafka that the simulator reproduces because it follows Kafka's behavior. Each bug was observed on Apache
+//! Kafka 4.3.0 and has a scenario in `scenarios/found`.
 //!
-//! A check that finds one of them says so, and does not fail the run: its claim is `not-promised`, as long as no expectation names it.
-//! Whoever excuses a finding by one of these checks every condition that the fault needs, so that nothing else hides behind it.
-//!
-//! Called by: the checks, through `Finding`.
+//! A check that encounters a known bug reports the bug without failing the run. The check's status is `not-promised`, unless the
+//! scenario's expectation names the check. Before a check attributes a violation to a known bug, it must verify all preconditions
+//! of that bug, so that other bugs are not masked.
 
 use std::fmt::{self, Display, Formatter};
 
-/// A fault of Apache Kafka 4.3.0.
+/// A known bug in Apache Kafka 4.3.0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum KafkaFault {
-    /// A static member came back to a Stable group between the two rebalances of a cooperative assignment.
+    /// A static member rejoined a Stable group between the two rebalances of a cooperative assignment.
     HalfAssigned,
-    /// A topic was deleted and made again; its coordinator knows partitions by id, and the members by name.
+    /// A topic was recreated, and a partition has two owners because the coordinator identifies topics by ID while the members use
+    /// names.
     TwoOwners,
-    /// The same; the group's offset in the old topic was committed for the new one.
+    /// A topic was recreated, and the group's offset from the deleted topic was committed for the new topic.
     SkippedAtFirst,
-    /// A leader that knows nothing of a producer takes any of its batches first (KAFKA-14359).
+    /// A leader with no state for a producer accepts a first batch with any sequence number (KAFKA-14359).
     AnyFirstSequence,
-    /// A leader remembers five batches of a producer, and the producer sends earlier ones again in a new epoch.
+    /// A leader remembers only a producer's last five batches, and the producer resends earlier batches in a new epoch.
     StoredTwice,
-    /// A leader never answers a request for the markers of several transactions, the last of them in a deleted topic.
+    /// A leader never responds to a request that writes markers for several transactions if the last transaction is in a deleted
+    /// topic.
     UnansweredMarkers,
 }
 
 impl KafkaFault {
-    /// All of them.
+    /// All known bugs.
     pub const ALL: &[Self] = &[
         Self::HalfAssigned,
         Self::TwoOwners,
@@ -37,7 +38,7 @@ impl KafkaFault {
         Self::UnansweredMarkers,
     ];
 
-    /// The scenario that shows it, as `run` takes it.
+    /// Returns the name of the scenario that demonstrates the bug, in the form that `tribunal run` accepts.
     #[must_use]
     pub fn story(self) -> &'static str {
         match self {
@@ -52,18 +53,18 @@ impl KafkaFault {
 
     fn sentence(self) -> &'static str {
         match self {
-            Self::HalfAssigned => "a static member came back in the middle of a rebalance, and a partition has no owner",
-            Self::TwoOwners => "a topic was made again, and two members read the same partition for a while",
-            Self::SkippedAtFirst => "a topic was made again, and its group skipped the first records",
-            Self::AnyFirstSequence => "a new leader took a producer's later batch before the earlier ones",
-            Self::StoredTwice => "a producer began a new epoch, and its records were stored again",
-            Self::UnansweredMarkers => "a topic was deleted, and other transactions stood still until a request had timed out",
+            Self::HalfAssigned => "a static member rejoined during a rebalance, which left a partition without an owner",
+            Self::TwoOwners => "a topic was recreated, and two members temporarily read the same partition",
+            Self::SkippedAtFirst => "a topic was recreated, and a consumer group skipped its first records",
+            Self::AnyFirstSequence => "a new leader accepted a producer's later batch before the earlier batches",
+            Self::StoredTwice => "a producer started a new epoch, and its records were stored twice",
+            Self::UnansweredMarkers => "a topic was deleted, and other transactions stalled until a request timed out",
         }
     }
 }
 
 impl Display for KafkaFault {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        write!(f, "a known fault of Apache Kafka: {} (tribunal run {})", self.sentence(), self.story())
+        write!(f, "known bug in Apache Kafka: {} (tribunal run {})", self.sentence(), self.story())
     }
 }

@@ -1,7 +1,7 @@
-//! The trait of a check, and the list of all checks.
+//! The `Check` trait and the list of all checks.
 //!
-//! To add a check, write its file (the claim, what it listens to, its findings) and add its line to the list below: the table of
-//! checks, `--json` and the expectations of scenarios read the list.
+//! To add a check, implement the trait in a new file and add one line to the list at the end of this file. The results table,
+//! `--json` output and scenario expectations all use that list.
 
 use super::assertions_hold::AssertionsHold;
 use super::change::ObservedChange;
@@ -60,47 +60,48 @@ use crate::check::shared::state::SharedState;
 use crate::trace::Names;
 use tribunal_model::event::Fact;
 
-/// A check of one claim.
+/// A check that verifies one property.
 pub(super) trait Check: Default {
     const CLAIM: Claim;
 
-    /// A check for a run with these promises.
+    /// Creates the check for a run with the given guarantees.
     fn new(_promises: &Promises) -> Self {
         Self::default()
     }
 
-    /// Hears of a change of the shared state, at the moment at which the state is so.
+    /// Called at each change to the shared state, while the state reflects exactly that change.
     ///
-    /// Most changes concern few checks. `#[inline(always)]` leaves a comparison of all others; a call would also copy the change.
+    /// Most changes are relevant to only a few checks. Mark implementations `#[inline(always)]` so that an irrelevant change costs
+    /// only a comparison. A real call would also copy the change.
     fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, _change: ObservedChange<'_>) {}
 
-    /// Whether it observes a fact. All others cost it nothing.
+    /// Returns whether `observe` should be called for this event. Other events cost the check nothing.
     fn observes(_fact: &Fact) -> bool {
         false
     }
 
-    /// Judges an event that it observes, when the shared state has taken it up.
+    /// Evaluates an event after the shared state has applied it.
     fn observe(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>) {}
 
-    /// Whether it judges a fact against the state from before it.
+    /// Returns whether `before` should be called for this event.
     fn precedes(_fact: &Fact) -> bool {
         false
     }
 
-    /// Judges an event that the shared state does not know of yet.
+    /// Evaluates an event before the shared state applies it.
     fn before(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>) {}
 
-    /// What it has counted for the counts of the run.
+    /// Writes the check's own counters to the run's counters.
     fn count(&self, _counts: &mut Counts) {}
 
-    /// Its row in the table of checks.
+    /// Returns the check's result at the end of the run.
     fn finish(self, end: &RunEnd<'_>) -> CheckResult;
 }
 
-/// The state that all checks share, to be read.
+/// A read-only reference to the state that all checks share.
 pub(super) type Shared<'a> = &'a SharedState;
 
-/// The state when a run has ended.
+/// The shared state at the end of a run.
 pub(super) struct RunEnd<'a> {
     pub(super) promises: &'a Promises,
     pub(super) ledger: &'a Ledger,
@@ -113,20 +114,20 @@ macro_rules! checks {
         #[derive(Clone, Debug, Default)]
         pub(super) struct CheckList { $(pub(super) $name: $check),* }
 
-        /// The claims of all checks, in the order of the table.
+        /// The properties that the checks verify, in the order of the results table.
         pub const CLAIMS: &[Claim] = &[$(<$check as Check>::CLAIM),*];
 
         impl CheckList {
-            /// Checks for a run with these promises.
+            /// Creates the checks for a run with the given guarantees.
             pub(super) fn new(promises: &Promises) -> Self {
                 Self { $($name: <$check>::new(promises)),* }
             }
 
-            /// Passes an event to every check that observes its fact.
+            /// Passes an event to every check that observes events of that kind.
             #[inline(always)]
             pub(super) fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-                // The compiler knows the kind of the fact in each arm, and leaves only the checks that observe some of that kind. Without
-                // the numbers it would take the arms for one.
+                // In each arm, the compiler knows the kind of event and keeps only the checks that can observe that kind. The
+                // distinct const parameters prevent the compiler from merging the arms.
                 match &ctx.event.fact {
                     Fact::Network(_) => self.observe_kind::<0>(ctx, shared),
                     Fact::Log(_) => self.observe_kind::<1>(ctx, shared),
@@ -143,7 +144,7 @@ macro_rules! checks {
                 })*
             }
 
-            /// Passes an event to every check that judges its fact before the shared state takes it up.
+            /// Passes an event to every check that needs to see the event before the shared state applies it.
             #[inline(always)]
             pub(super) fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
                 $(if <$check>::precedes(&ctx.event.fact) {
@@ -151,17 +152,17 @@ macro_rules! checks {
                 })*
             }
 
-            /// Tells every check of a change.
+            /// Notifies every check of a change.
             pub(super) fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
                 $(self.$name.follow(ctx, shared, change);)*
             }
 
-            /// Adds what checks have counted.
+            /// Collects the counters that the checks maintain.
             pub(super) fn count(&self, counts: &mut Counts) {
                 $(self.$name.count(counts);)*
             }
 
-            /// The table of checks, in the order of [`CLAIMS`].
+            /// Returns the results of all checks, in the order of [`CLAIMS`].
             pub(super) fn finish(self, end: &RunEnd<'_>) -> Vec<CheckResult> {
                 vec![$(self.$name.finish(end)),*]
             }

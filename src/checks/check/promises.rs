@@ -1,8 +1,6 @@
-//! What a scenario's settings promise, and so which checks decide a run.
+//! The guarantees that a scenario's configuration provides. These guarantees determine which checks affect the verdict.
 //!
-//! A claim that is not promised is printed as `not-promised`, never as `ok`.
-//!
-//! Built by: `sim`, from a scenario.
+//! A check whose guarantee does not apply is reported as `not-promised`, never as `ok`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,64 +10,67 @@ use tribunal_model::event::Acks;
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 
-/// The promises of a run's settings.
+/// The guarantees that a run's configuration provides.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Promises {
-    /// The `acks` of its producers.
+    /// The `acks` values that the producers use.
     pub acks: BTreeSet<Acks>,
-    /// Whether any topic allows unclean leader elections: then acknowledged records may be lost.
+    /// Whether any topic allows unclean leader election, which can lose acknowledged records.
     pub unclean_leader_election: bool,
-    /// Producers with one request in flight: their sends keep their order even when they are retried.
+    /// The producers with only one request in flight, whose records stay in order even when they are retried.
     pub in_order: BTreeSet<ProcessId>,
-    /// Idempotent producers: their sends keep their order and are stored once, retried or not (KIP-98).
+    /// The idempotent producers, whose records are stored once and in order even when they are retried (KIP-98).
     pub idempotent: BTreeSet<ProcessId>,
-    /// The quiet time after the last fault within which the cluster must converge.
+    /// The time after the last fault within which the cluster must converge.
     pub heal_time: Duration,
-    /// The simulated time of the run.
+    /// The simulated duration of the run.
     pub duration: Duration,
-    /// Whether a fault other than a crash never ends: then convergence is not promised.
+    /// Whether a fault other than a crash never ends, in which case convergence is not guaranteed.
     pub never_healed: bool,
-    /// The rules in force from the start. Old rules excuse nothing: the expectation names the checks that they break.
+    /// The protocol variants in effect at the start. Selecting an old variant does not disable any check, so the expectation must
+    /// name the checks that the variant violates.
     pub variants: Variants,
-    /// Whether disks may lose `min.insync.replicas` or more copies of a partition at a time.
+    /// Whether `min.insync.replicas` or more replicas of a partition may lose data on disk at the same time.
     pub copies_unbounded: bool,
-    /// Whether disks may lose the data of half of the voters or more.
+    /// Whether half of the voters or more may lose data on disk.
     pub voters_unbounded: bool,
-    /// The servers' defaults for retention and compaction.
+    /// The broker defaults for retention and compaction.
     pub topic_defaults: TopicConfig,
-    /// The time, by a broker's own clock, in which it has at least two retention checks.
+    /// The time, measured by a broker's own clock, within which the broker runs at least two retention checks.
     pub retention_patience: Duration,
-    /// The promises of the consumers' applications about processing.
+    /// The processing guarantees of each consumer application.
     pub processing: BTreeMap<ProcessId, Processing>,
     /// The consumers with `isolation.level=read_committed`.
     pub read_committed: BTreeSet<ProcessId>,
-    /// The groups whose members answer every record in a transaction.
+    /// The groups whose members write a result for every record within a transaction.
     pub exactly_once: BTreeSet<String>,
-    /// The checks that the expectation names: they always decide.
+    /// The checks that the expectation names. These checks always affect the verdict.
     pub named: BTreeSet<String>,
-    /// The consumers without a group that read on for as long as they live: their applications give no commands, and are quick.
+    /// The standalone consumers that are expected to keep reading while they run, because their applications process quickly and
+    /// issue no commands.
     pub steady_readers: BTreeSet<ProcessId>,
-    /// What each client wants from when on. No check uses it, but the account does: a client that cannot begin is silent.
+    /// The start time and topics of each client. Only the client summary uses this field, because a client that cannot start emits
+    /// no events.
     pub begins: BTreeMap<ProcessId, Begin>,
 }
 
-/// What a client wants, and from when on.
+/// The time at which a client starts working, and the topics that it reads.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Begin {
-    /// When it has its first record to send, or begins to read.
+    /// The time at which the client sends its first record or starts reading.
     pub at: Instant,
-    /// The topics that a consumer without a group reads; empty for a producer.
+    /// The topics that a standalone consumer reads. The set is empty for a producer.
     pub reads: BTreeSet<String>,
 }
 
-/// What an application promises about the records that it processes.
+/// The processing guarantees that an application provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Processing {
-    /// The number of its group. Consumers with the same number share their partitions.
+    /// The index of the application's group. Consumers with the same index share their partitions.
     pub group: usize,
-    /// At least once.
+    /// Whether every record is processed at least once.
     pub at_least_once: bool,
-    /// At most once.
+    /// Whether every record is processed at most once.
     pub at_most_once: bool,
 }
 
@@ -99,25 +100,25 @@ impl Default for Promises {
 }
 
 impl Promises {
-    /// Whether records on the whole ISR are promised to survive.
+    /// Returns whether records that reached the whole ISR are guaranteed to survive.
     pub(super) fn copies_are_kept(&self) -> ClaimPromise {
         if self.unclean_leader_election {
             return ClaimPromise::when(false, "unclean.leader.election.enable=true");
         }
-        ClaimPromise::when(!self.copies_unbounded, "disks may lose min.insync.replicas or more copies at a time")
+        ClaimPromise::when(!self.copies_unbounded, "min.insync.replicas or more replicas may lose data on disk at the same time")
     }
 
-    /// Whether records committed by the quorum are promised to survive.
+    /// Returns whether records committed by the metadata quorum are guaranteed to survive.
     pub(super) fn quorum_keeps(&self) -> ClaimPromise {
-        ClaimPromise::when(!self.voters_unbounded, "disks may lose the data of a majority of the voters")
+        ClaimPromise::when(!self.voters_unbounded, "half of the voters or more may lose data on disk")
     }
 
-    /// The promise of this consumer's application; `None` for a consumer without a group.
+    /// Returns the processing guarantees of this consumer's application, or `None` if it provides none or has no group.
     pub(super) fn processing_of(&self, consumer: ProcessId) -> Option<&Processing> {
         self.processing.get(&consumer).filter(|processing| processing.at_least_once || processing.at_most_once)
     }
 
-    /// Whether sends of `producer` keep their order although some are retried.
+    /// Returns whether the records of `producer` stay in order even when they are retried.
     pub(super) fn keeps_order(&self, producer: ProcessId) -> bool {
         self.in_order.contains(&producer) || self.idempotent.contains(&producer)
     }

@@ -1,13 +1,18 @@
-//! `healthy`: until its first fault nothing goes wrong for a client.
+//! `healthy`: clients see no errors or long delays before the first fault.
 //!
-//! Promises: nothing, because settings can ask for the impossible (a record that is too large, a producer without brokers). So it is
-//! advisory, and decides only where the expectation names it, as in `scenarios/chaos/calm.toml`.
+//! Kafka does not guarantee this property, because a configuration can demand the impossible, such as sending an oversized record
+//! or producing without brokers. The check is therefore advisory. It affects the verdict only if the scenario's expectation names
+//! it, as `scenarios/chaos/calm.toml` does.
 //!
-//! Violated: at the event that a client reports before the first fault: a send, a commit, a call about a transaction or a read that
-//! failed, a lost membership; a record that was not acknowledged within [`PATIENCE`]; a record that a group reads again, although its
-//! members only joined and left in order: each commits what it has read before it gives a partition up.
+//! The check fails if a client reports one of these problems before the first fault:
 //!
-//! Not exercised: no client did anything before the first fault.
+//! * A send, an offset commit, a transactional call or a read fails.
+//! * A consumer loses its group membership.
+//! * A record is not acknowledged within [`PATIENCE`].
+//! * A group reads a record twice although its members only joined and left cleanly. A member is expected to commit its position
+//!   before it revokes a partition.
+//!
+//! The check is not exercised if no client was active before the first fault.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -18,25 +23,27 @@ use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, Pos
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// Chosen, not measured on Apache Kafka: far below the 55 s of a transaction that stands still until its time-out.
+/// The longest acceptable wait for an acknowledgment. The value was not measured on Apache Kafka. It was chosen to be far below the
+/// 55 s that a stalled transaction takes to time out.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Healthy {
     finding: Finding,
-    /// The sends that are not acknowledged yet, with the time of each.
+    /// The unacknowledged sends, each with its partition and start time.
     open: SortedMap<(ProcessId, SendId), (TopicPartition, Instant)>,
-    /// The producers that abort their transaction: they drop what they have not sent yet, and say so for each record.
+    /// The producers that are aborting a transaction. An aborting producer drops its unsent records and reports each of them as
+    /// failed.
     aborting: SortedSet<ProcessId>,
-    /// The group of each consumer that subscribes.
+    /// The group of each subscribed consumer.
     groups: SortedMap<ProcessId, GroupId>,
-    /// The groups that commit their positions: others may begin anew with each member.
+    /// The groups that commit offsets. In any other group, each new member may start from the beginning.
     committing: SortedSet<GroupId>,
-    /// The end of what a group has read of a partition.
+    /// The highest position that each group has reached in each partition.
     read: SortedMap<(GroupId, TopicPartition), Offset>,
-    /// The time of the latest event of a client.
+    /// The time of the latest client event.
     latest: Instant,
-    /// The first fault has come, or there is a violation.
+    /// Whether the check has stopped, which happens at the first fault or violation.
     is_over: bool,
 }
 
@@ -46,7 +53,7 @@ impl Healthy {
         self.finding.judge();
         let waited = ctx.event.at.since(since);
         if waited > PATIENCE {
-            self.fail(ctx, Some(partition), &format!("a record was acknowledged after {waited}"));
+            self.fail(ctx, Some(partition), &format!("waited {waited} for an acknowledgment"));
         }
     }
 
@@ -57,7 +64,7 @@ impl Healthy {
         let (first, before) = (poll.records.first().map(|record| record.offset), *end);
         *end = poll.position.max(before);
         if let Some(first) = first.filter(|first| *first < before && is_committing) {
-            let what = format!("it reads from {first} on, and its group had read all below {before}");
+            let what = format!("read again from offset {first}, although its group had already reached offset {before}");
             self.fail(ctx, Some(poll.partition), &what);
         }
     }
@@ -65,7 +72,7 @@ impl Healthy {
     fn fail(&mut self, ctx: CheckContext<'_>, partition: Option<TopicPartition>, what: &str) {
         let place = partition.map(|partition| Place::new(partition, Offset::ZERO));
         let client = ctx.names.process(ctx.event.process);
-        self.finding.violate(ctx, place, format!("{client}, before any fault: {what}"));
+        self.finding.violate(ctx, place, format!("before any fault was injected, {client} {what}"));
         self.is_over = true;
     }
 }
@@ -73,9 +80,9 @@ impl Healthy {
 impl Check for Healthy {
     const CLAIM: Claim = Claim {
         name: "healthy",
-        sentence: "Until the first fault no call of a client fails, and none waits long (advisory: settings may ask for the impossible).",
-        needs: "calls of clients",
-        unexercised: "no client did anything before the first fault",
+        sentence: "Before the first fault, no client call fails or stalls (advisory: a bad configuration can cause failures).",
+        needs: "client calls",
+        unexercised: "no client was active before the first fault",
         advisory: true,
     };
 
@@ -89,10 +96,10 @@ impl Check for Healthy {
         }
         self.latest = ctx.event.at;
         let Fact::Client(fact) = &ctx.event.fact else {
-            // What was open then is judged as far as it went.
+            // Sends that are still pending at the first fault are evaluated by how long they have waited so far.
             let late = self.open.values().find(|(_, since)| ctx.event.at.since(*since) > PATIENCE).copied();
             if let Some((partition, since)) = late {
-                self.fail(ctx, Some(partition), &format!("a record waits since {since}"));
+                self.fail(ctx, Some(partition), &format!("found a record that had been unacknowledged since {since}"));
             }
             (self.is_over, self.open) = (true, SortedMap::new());
             return;
@@ -109,18 +116,18 @@ impl Check for Healthy {
                 self.open.remove(&(ctx.event.process, *send));
             }
             ClientFact::SendUnknown { partition, code, .. } | ClientFact::SendFailed { partition, code, .. } => {
-                self.fail(ctx, Some(*partition), &format!("a send failed with {code}"));
+                self.fail(ctx, Some(*partition), &format!("failed to send a record ({code})"));
             }
-            ClientFact::SendRefused { code, .. } => self.fail(ctx, None, &format!("a send was refused with {code}")),
+            ClientFact::SendRefused { code, .. } => self.fail(ctx, None, &format!("had a send rejected ({code})")),
             ClientFact::ReadFailed { partition, code, .. } => {
-                self.fail(ctx, Some(*partition), &format!("a read failed with {code}"));
+                self.fail(ctx, Some(*partition), &format!("failed to read from a partition ({code})"));
             }
-            ClientFact::MembershipLost { code, .. } => self.fail(ctx, None, &format!("its membership was lost with {code}")),
+            ClientFact::MembershipLost { code, .. } => self.fail(ctx, None, &format!("lost its group membership ({code})")),
             ClientFact::Subscribed { group, .. } => {
                 self.groups.insert(ctx.event.process, group.clone());
             }
             ClientFact::PollReturned { poll } => self.poll(ctx, poll),
-            // The application wants to read it again.
+            // The application chose this position, so it intends to read any later records again.
             ClientFact::PositionSet {
                 partition,
                 offset,
@@ -138,10 +145,10 @@ impl Check for Healthy {
                 self.finding.judge();
                 self.aborting.remove(&ctx.event.process);
                 if let Some(code) = code {
-                    self.fail(ctx, None, &format!("a commit or a call about a transaction failed with {code}"));
+                    self.fail(ctx, None, &format!("got an error from an offset commit or a transactional call ({code})"));
                 }
             }
-            ClientFact::TransactionCallRefused { call, .. } => self.fail(ctx, None, &format!("{} was refused", call.text())),
+            ClientFact::TransactionCallRefused { call, .. } => self.fail(ctx, None, &format!("had its {} call rejected", call.text())),
             _ => {}
         }
     }
@@ -150,7 +157,7 @@ impl Check for Healthy {
         let at_end = self.latest;
         if let Some((partition, since)) = self.open.values().find(|(_, since)| at_end.since(*since) > PATIENCE) {
             let place = Place::new(*partition, Offset::ZERO);
-            self.finding.violate_at_end(place, format!("without any fault a record waits since {since}"));
+            self.finding.violate_at_end(place, format!("a record sent at {since} was never acknowledged, although no fault was injected"));
         }
         self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
     }

@@ -1,14 +1,15 @@
-//! `latest-offset`: a reader that asks for the end of a partition is never sent behind an end that was told before, nor behind what another
-//! had read.
+//! `latest-offset`: the end offset that a consumer receives is never below an end offset or position that a consumer saw earlier.
 //!
-//! A new leader does not know at first how far its predecessor had committed. It has to say so (OFFSET_NOT_AVAILABLE, KIP-207) instead of
-//! naming an older end, from where the reader would read old records as new ones.
+//! A new leader does not initially know the previous leader's high watermark. The new leader must respond with OFFSET_NOT_AVAILABLE
+//! (KIP-207) instead of a stale end offset, which would make the consumer treat old records as new.
 //!
-//! Violated: at the `PositionSet` to the end that is below one that another reader had got, or read up to, before this one asked. Answers of
-//! a broker that has a successor are not judged: it does not know of it yet. Readers with `read_committed` are told where the first open
-//! transaction begins, so they are compared with each other only. Not promised where committed records may be lost.
+//! The check fails at a `PositionSet` event that seeks to the end if the new position is below an offset that any consumer had
+//! received or reached before the request was sent. Responses from a former leader are ignored, because that broker does not know
+//! yet that it was replaced. Consumers with `read_committed` receive the last stable offset, so they are compared only with each
+//! other.
 //!
-//! Not exercised: nobody asked for the end of a partition a second time.
+//! The guarantee does not apply if committed records may be lost. The check is not exercised if no partition's end offset was
+//! requested twice.
 
 use std::collections::BTreeSet;
 
@@ -22,10 +23,11 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct LatestOffset {
-    /// The highest end that a reader got or read up to, and when; apart for those with `read_committed` (true).
+    /// The highest end offset that any consumer has received or reached, with the step at which that happened. The key's flag is
+    /// true for `read_committed` consumers, which are tracked separately.
     known_ends: SortedMap<(TopicPartition, bool), (Offset, Step)>,
     read_committed: BTreeSet<ProcessId>,
-    /// When each client asked last, and who answered.
+    /// The step of each client's latest ListOffsets request, and the broker that responded.
     requests: SortedMap<ProcessId, (Step, Option<ProcessId>)>,
     leaders: SortedMap<TopicPartition, (LeaderEpoch, ProcessId)>,
     finding: Finding,
@@ -40,7 +42,7 @@ impl LatestOffset {
             return;
         }
         let is_committed = self.read_committed.contains(&reader);
-        // What is stable is committed: the others' end is never below it.
+        // The last stable offset never exceeds the high watermark, so it is also a lower bound for `read_uncommitted` consumers.
         let kinds = if is_committed { &[true][..] } else { &[true, false] };
         let known = kinds
             .iter()
@@ -51,14 +53,15 @@ impl LatestOffset {
             if end < before {
                 let (name, partition_name) = (ctx.names.process(reader), ctx.names.partition(partition));
                 let detail =
-                    format!("{name} was told that {partition_name} ends at {end}, and another reader had been told {before}");
+                    format!("{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
+                     {before}");
                 self.finding.violate(ctx, Some(Place::new(partition, end)), detail);
             }
         }
         self.note(ctx, partition, end);
     }
 
-    /// A reader knows that the partition reaches up to `end` (excluded).
+    /// Records that a consumer has seen the partition extend to `end` (exclusive).
     fn note(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
         let key = (partition, self.read_committed.contains(&ctx.event.process));
         let known = self.known_ends.entry(key).or_insert((end, ctx.event.step));
@@ -71,9 +74,9 @@ impl LatestOffset {
 impl Check for LatestOffset {
     const CLAIM: Claim = Claim {
         name: "latest-offset",
-        sentence: "The end of a partition that readers are told never goes back.",
-        needs: "ends of partitions asked for twice",
-        unexercised: "nobody asked for the end of a partition a second time",
+        sentence: "The end offset that brokers report to consumers never decreases.",
+        needs: "repeated end offset lookups",
+        unexercised: "no partition's end offset was requested twice",
         advisory: false,
     };
 

@@ -1,4 +1,4 @@
-//! What producers and consumers experience: each record once, in order, and none left out.
+//! Checks that producers and consumers see each record once, in order and without gaps.
 
 pub(super) mod healthy;
 pub(super) mod latest_offset;

@@ -1,36 +1,42 @@
-//! `no-duplicates`: a record sent once is in the log once, where idempotence promised it.
+//! `no-duplicates`: a record is stored only once, unless it was retried without idempotence.
 //!
-//! Promises: a record that neither its producer nor the network sent again, or whose producer is idempotent (KIP-98), is in the
-//! committed log at most as often as an application sent it. Without idempotence a retry may be stored twice; such records count as
-//! `not-promised` and never fail a run. So do those that an idempotent producer sends again in a new epoch, after it has given up a batch
-//! before them (KIP-360): an attempt of the old epoch that arrives late is stored as well. And so do those whose first copy was
-//! deleted or cleaned away before the retry. A key and value that is sent several times is counted.
+//! The committed log must not contain a record more often than the application sent it. The guarantee covers records from
+//! idempotent producers (KIP-98) and records that neither the producer nor the network resent. If an application sends the same key
+//! and value several times, each send is counted.
 //!
-//! Violated: at the event that commits the record once too often (`HighWatermarkAdvanced`, `ProduceCommitted`).
+//! The following duplicates are reported as `not-promised` and never fail a run:
 //!
-//! Not promised: every committed record was sent again. Not exercised: nothing was committed.
+//! * A producer without idempotence retries a batch.
+//! * An idempotent producer expires a batch and then resends the later batches in a new epoch (KIP-360). The broker also stores any
+//!   attempt from the old epoch that arrives late.
+//! * Retention or compaction removed the first copy of the record before the retry arrived.
+//!
+//! The check fails at the `HighWatermarkAdvanced` or `ProduceCommitted` event that commits the duplicate.
+//!
+//! The guarantee does not apply if every committed record was resent. The check is not exercised if no record was committed.
 
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::ExtraCopy;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::{CheckResult, Claim, KafkaFault, Place};
+use tribunal_model::event::counted;
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoDuplicates {
     finding: Finding,
     promised: u64,
     unpromised: u64,
-    /// Records that were stored more often than they were sent, promised or not.
+    /// The number of duplicates, including those that the configuration allows.
     pub(in crate::check) copies: u64,
 }
 
 impl Check for NoDuplicates {
     const CLAIM: Claim = Claim {
         name: "no-duplicates",
-        sentence: "A record sent once is in the log once, where idempotence promised it.",
-        needs: "committed records under the promise",
-        unexercised: "no record was committed under the promise",
+        sentence: "A record that is sent once is stored once, unless it is retried without idempotence.",
+        needs: "committed records covered by the guarantee",
+        unexercised: "no committed record was covered by the guarantee",
         advisory: false,
     };
 
@@ -44,7 +50,7 @@ impl Check for NoDuplicates {
         let place = |offset| Place::new(partition, offset);
         let detail = |copy: ExtraCopy| {
             let what = ctx.names.place(partition, copy.offset);
-            format!("{what} is copy {} of a record that was sent {} times", copy.stored, copy.sent)
+            format!("a duplicate was stored at {what}: the record was stored {} but sent {}", counted(copy.stored, "time"), counted(copy.sent, "time"))
         };
         match stored.allowed {
             Some(copy) if shared.sends.has_restarted(partition) => {
@@ -61,7 +67,7 @@ impl Check for NoDuplicates {
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
         let made = self.promised > 0 || self.unpromised == 0;
-        let promise = ClaimPromise::when(made, "every committed record had been sent again, by producers without idempotence");
+        let promise = ClaimPromise::when(made, "every committed record was retried by a producer without idempotence");
         self.finding.result(&Self::CLAIM, promise, end)
     }
 }

@@ -1,18 +1,19 @@
-//! `no-foreign-values`: nothing is read that was not sent to that partition.
+//! `no-foreign-values`: consumers read only records that were sent to the partition.
 //!
-//! Promises: a consumer reads only keys and values that some producer sent to this partition; and those that were sent several
-//! times, at no more offsets than that. Records that a client or the network sent again (without idempotence) may be stored twice,
-//! whatever answer the first attempt got.
+//! Every key and value that a consumer reads must have been sent to that partition by a producer. A record that was sent several
+//! times may appear at no more than that many offsets. Without idempotence, a record that the client or the network resent may be
+//! stored twice, regardless of the response to the first attempt.
 //!
-//! Violated: at the `PollReturned` with the record. Companion: `no-duplicates`, when it is stored once too often.
+//! The check fails at the `PollReturned` event that contains the unexpected record. If the record is a duplicate, `no-duplicates`
+//! also fails.
 //!
-//! Not exercised: nothing was read.
+//! The check is not exercised if no record was read.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::{CheckResult, Claim, Place};
-use tribunal_model::event::{ClientFact, Fact};
+use tribunal_model::event::{ClientFact, Fact, counted};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct NoForeignValues(Finding);
@@ -20,7 +21,7 @@ pub(in crate::check) struct NoForeignValues(Finding);
 impl Check for NoForeignValues {
     const CLAIM: Claim = Claim {
         name: "no-foreign-values",
-        sentence: "Nothing is read that was not sent to that partition.",
+        sentence: "Consumers read only records that a producer sent to that partition.",
         needs: "records read",
         unexercised: "no record was read",
         advisory: false,
@@ -35,7 +36,7 @@ impl Check for NoForeignValues {
         if let Some(foreign) = foreign {
             let what = match foreign.sent_and_read {
                 None => "no producer sent that key and value to the partition".to_owned(),
-                Some((sent, read)) => format!("that key and value was sent {sent} times and read at {read} offsets"),
+                Some((sent, read)) => format!("that key and value were read at {read} offsets and sent only {}", counted(sent, "time")),
             };
             let (name, place) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, foreign.offset));
             self.0.violate(ctx, Some(Place::new(poll.partition, foreign.offset)), format!("{name} read {place}, but {what}"));

@@ -1,15 +1,16 @@
-//! `no-poll-skip`: a consumer skips no readable record.
+//! `no-poll-skip`: a consumer never skips a readable record.
 //!
-//! Promises: from its position on, a consumer reads every committed record of a partition. A position set by the application, a
-//! rebalance or a commit starts again there; one that `auto.offset.reset` moves forward may skip deleted records only.
+//! A consumer must read every committed record of a partition, starting at its position. A seek, a rebalance or a committed offset
+//! sets a new starting point. When `auto.offset.reset` moves the position forward, the consumer may skip only deleted records.
 //!
-//! Violated: at the `PollReturned` or `PositionSet` that skips a readable record; and at the `PollReturned` of a consumer that
-//! continues from its position although the log was truncated below and has grown again: it never reads the new records there
-//! (KIP-320). Records that it had fetched before the truncation, as their epochs show, do not count for that.
+//! The check fails at a `PollReturned` or `PositionSet` event that skips a readable record. The check also fails if the log was
+//! truncated below a consumer's position and has grown again, and the consumer continues from its old position. Such a consumer
+//! never reads the records that replaced the truncated ones (KIP-320). Records whose leader epoch shows that they were fetched
+//! before the truncation do not trigger this failure.
 //!
-//! Records removed by retention, a moved log start or compaction are not skipped.
+//! Records that were removed by retention, by compaction or by an advance of the log start offset do not count as skipped.
 //!
-//! Not exercised: nothing was read.
+//! The check is not exercised if no record was read.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -25,7 +26,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 struct PollPosition {
     /// The next offset to read.
     next: Offset,
-    /// From here on, below the position, the log has other records than it read, of this epoch or later ones.
+    /// The offset at which the log diverged from the records that the consumer read, and the leader epoch that truncated the log.
     other_from: Option<(Offset, LeaderEpoch)>,
 }
 
@@ -35,7 +36,7 @@ pub(in crate::check) struct NoPollSkip {
     finding: Finding,
 }
 
-/// Whether a record is readable: committed, not below the log start, not compacted away.
+/// A predicate that returns whether a record is committed, at or above the log start offset, and not removed by compaction.
 type IsReadable<'a> = &'a dyn Fn(Offset) -> bool;
 
 impl NoPollSkip {
@@ -48,7 +49,7 @@ impl NoPollSkip {
     ) {
         let new = PollPosition { next: position, other_from: None };
         let Some(old) = self.readers.insert((ctx.event.process, partition), new) else { return };
-        // A reset replaces a position that was out of range: what lies between must have been deleted.
+        // A reset replaces an out-of-range position, so every record between the old and the new position must have been deleted.
         if why == PositionReason::Reset {
             self.judge_gap(ctx, partition, old.next, position, is_readable);
         }
@@ -60,13 +61,13 @@ impl NoPollSkip {
         let key = (ctx.event.process, poll.partition);
         let old = self.readers.get(&key).copied();
         let known = old.and_then(|old| old.other_from);
-        // Fetched before the truncation: its next poll shows whether it has detected it.
+        // These records were fetched before the truncation. The next poll shows whether the consumer has detected the truncation.
         let other_from = known.filter(|(_, epoch)| first.leader_epoch < *epoch);
         self.readers.insert(key, PollPosition { next: poll.position, other_from });
         let Some(old) = old else { return };
         if let Some((from, _)) = known.filter(|(from, _)| *from < first.offset && other_from.is_none()) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, from));
-            let detail = format!("{name} reads on from {}, but the log has other records from {what} on", first.offset);
+            let detail = format!("{name} continued at offset {} and missed the new records that were written from {what} after a truncation", first.offset);
             self.finding.violate(ctx, Some(Place::new(poll.partition, from)), detail);
         }
         self.judge_gap(ctx, poll.partition, old.next, first.offset, is_readable);
@@ -85,12 +86,12 @@ impl NoPollSkip {
         }
         if let Some(missed) = (from.0..to.0).map(Offset).find(|offset| is_readable(*offset)) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, missed));
-            let detail = format!("{name} continues at {to} instead of {from} and misses {what}");
+            let detail = format!("{name} skipped {what} because it continued at offset {to} instead of offset {from}");
             self.finding.violate(ctx, Some(Place::new(partition, missed)), detail);
         }
     }
 
-    /// The partition's committed log was truncated here by the leader of this epoch.
+    /// Records that the leader of `epoch` truncated the partition's committed log at `from`.
     fn diverge(&mut self, partition: TopicPartition, from: Offset, epoch: LeaderEpoch) {
         let readers = self.readers.iter_mut().filter(|((_, of), reader)| *of == partition && reader.next > from);
         for (_, reader) in readers {
@@ -102,8 +103,8 @@ impl NoPollSkip {
 impl Check for NoPollSkip {
     const CLAIM: Claim = Claim {
         name: "no-poll-skip",
-        sentence: "A consumer skips no readable record.",
-        needs: "polls with records",
+        sentence: "A consumer never skips a readable record.",
+        needs: "polls that returned records",
         unexercised: "no poll returned records",
         advisory: false,
     };
@@ -122,7 +123,8 @@ impl Check for NoPollSkip {
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 self.judge(ctx, poll, &|offset| shared.ledger.is_readable(poll.partition, offset));
             }
-            // With a partition that it gets back it starts at the committed offset, not at the position that it had before.
+            // When a partition is assigned to the consumer again, the consumer starts at the committed offset instead of its old
+            // position.
             Fact::Client(
                 ClientFact::PartitionsAssigned { partitions, .. }
                 | ClientFact::PartitionsRevoked { partitions, .. }

@@ -1,14 +1,15 @@
-//! `offset-order`: sends of one producer to one partition keep their order where that is promised.
+//! `offset-order`: a producer's records are stored in a partition in the order in which they were sent.
 //!
-//! Promises: always for a producer with one request in flight or an idempotent one (KIP-98). For any other as long as nothing was
-//! sent again, by itself or by the network: a retried batch may be stored after its successor. Not for what was queued for a topic
-//! that was deleted, and came to the new one of its name.
+//! The guarantee always applies to idempotent producers (KIP-98) and to producers with only one request in flight. For other
+//! producers, the guarantee applies until the producer or the network resends a request, because a retried batch may be stored
+//! after the next batch. Records that were queued for a deleted topic and then went to the recreated topic are exempt.
 //!
-//! Violated: at the `SendAcknowledged` whose offset is not above that of an earlier send, or not below that of a later one, of the
-//! same producer to the same partition, if some replica's log has both in that order. (The offset of a lost record may be used
-//! again; the loss is judged by `any-ack-durable`.) Sends without a known offset are not compared.
+//! The check fails at a `SendAcknowledged` event whose offset is out of order relative to another send from the same producer to
+//! the same partition, provided that some replica's log contains both records in that order. This condition is needed because the
+//! offset of a lost record may be reused, and `any-ack-durable` reports such losses. Sends without a known offset are not compared.
 //!
-//! Not promised: every producer with two acknowledged sends was retried. Not exercised: no two sends to compare.
+//! The guarantee does not apply if every producer with two acknowledged sends had retries. The check is not exercised if there were
+//! no two sends to compare.
 
 use crate::check::change::ObservedChange;
 use crate::check::clients::sends::{Disorder, stands};
@@ -26,7 +27,7 @@ pub(in crate::check) struct OffsetOrder {
 }
 
 impl OffsetOrder {
-    /// Two sends were acknowledged in the wrong order: does any log have them so?
+    /// Reports two sends that were acknowledged out of order, if any replica's log contains both records.
     fn judge(
         &mut self,
         ctx: CheckContext<'_>,
@@ -40,7 +41,8 @@ impl OffsetOrder {
             return;
         }
         let detail = format!(
-            "{}: send {} of {} is at offset {}, and the later send {} at offset {}",
+            "records in {} were reordered: send {} from {} was stored at offset {}, but the later send {} was stored at \
+             offset {}",
             ctx.names.partition(ledger.partition),
             first.send,
             ctx.names.process(ctx.event.process),
@@ -62,9 +64,9 @@ impl OffsetOrder {
 impl Check for OffsetOrder {
     const CLAIM: Claim = Claim {
         name: "offset-order",
-        sentence: "Sends of one producer to one partition keep their order where that is promised.",
-        needs: "pairs of sends under the promise",
-        unexercised: "no two records were sent under the promise",
+        sentence: "A producer's records stay in order within a partition, unless its configuration lets retries reorder them.",
+        needs: "pairs of sends covered by the guarantee",
+        unexercised: "no pair of sends was covered by the guarantee",
         advisory: false,
     };
 
@@ -72,7 +74,7 @@ impl Check for OffsetOrder {
     fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         let ObservedChange::Acknowledged { partition, order, .. } = change else { return };
         let producer = ctx.event.process;
-        // A broker handles the requests of one connection one after the other, so only a retry can change their order.
+        // A broker processes the requests on a connection sequentially, so only a retry can reorder them.
         let is_promised = shared.promises.keeps_order(producer) || !shared.sends.repeaters.contains(&producer);
         match (order, shared.ledger.partition(partition)) {
             (Ok(0), _) | (Err(_), None) => {}
@@ -91,7 +93,7 @@ impl Check for OffsetOrder {
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
         let made = self.promised > 0 || self.unpromised == 0;
-        let promise = ClaimPromise::when(made, "every producer had retries with several requests in flight");
+        let promise = ClaimPromise::when(made, "every producer retried with several requests in flight");
         self.finding.result(&Self::CLAIM, promise, end)
     }
 }

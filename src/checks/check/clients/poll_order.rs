@@ -1,9 +1,9 @@
-//! `poll-order`: a consumer reads forwards only.
+//! `poll-order`: a consumer reads each partition in offset order.
 //!
-//! Promises: a consumer reads the records of a partition in the order of their offsets, none twice and none before its position,
-//! until its position is set again (by the application, by `auto.offset.reset`, or because the log was truncated: KIP-320).
+//! A consumer must not read an offset twice or read below its position. The order restarts when the position is set by the
+//! application, by `auto.offset.reset` or after a log truncation (KIP-320).
 //!
-//! Violated: at the `PollReturned` that goes back. Not exercised: nothing was read.
+//! The check fails at a `PollReturned` event that moves backward. The check is not exercised if no record was read.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -30,12 +30,12 @@ impl PollOrder {
             if record.offset < expected {
                 let name = ctx.names.process(ctx.event.process);
                 let place = ctx.names.place(poll.partition, record.offset);
-                let detail = format!("{name} read {place} after it had read up to {expected}");
+                let detail = format!("{name} read {place}, although its position was already at offset {expected}");
                 self.finding.violate(ctx, Some(Place::new(poll.partition, record.offset)), detail);
             }
             expected = record.offset.next().max(expected);
         }
-        // The position also passes offsets without records, which a cleaner has removed.
+        // The position also advances past offsets whose records were removed by compaction.
         *position = poll.position.max(expected);
     }
 }
@@ -43,8 +43,8 @@ impl PollOrder {
 impl Check for PollOrder {
     const CLAIM: Claim = Claim {
         name: "poll-order",
-        sentence: "A consumer reads forwards only.",
-        needs: "polls with records",
+        sentence: "A consumer reads each partition in offset order.",
+        needs: "polls that returned records",
         unexercised: "no poll returned records",
         advisory: false,
     };
@@ -60,7 +60,7 @@ impl Check for PollOrder {
                 self.positions.insert((consumer, *partition), *offset);
             }
             Fact::Client(ClientFact::PollReturned { poll }) => self.judge(ctx, poll),
-            // In its next life it starts with new positions.
+            // A restarted consumer starts with new positions.
             Fact::World(fact) if fact.is_end_of_process() => {
                 self.positions.retain(|(of, _), _| *of != consumer);
             }

@@ -1,12 +1,13 @@
-//! `producer-sequences`: the batches of an idempotent producer have sequences without a gap, in every leader's log.
+//! `producer-sequences`: an idempotent producer's sequence numbers have no gaps in any leader's log.
 //!
-//! A leader refuses a batch whose predecessor is missing (KIP-98). A gap would be a record that the producer believes to be stored,
-//! and a sequence that is there twice a duplicate.
+//! A leader rejects a batch if the preceding batch is missing (KIP-98). A gap would mean that a record is missing although the
+//! producer considers it stored. A repeated sequence number would mean a duplicate.
 //!
-//! Violated: at the `RecordsAppended` whose first sequence does not follow the last one of that producer and epoch, or is not 0 in a
-//! new epoch or for a new producer. (Where batches were deleted, given up or may be lost, a producer without any may go on with its next one.)
+//! The check fails at a `RecordsAppended` event whose first sequence number does not follow the last sequence number of that
+//! producer and epoch. A new producer or a new epoch must start at 0. If batches were deleted, were abandoned by the producer or
+//! may have been lost, a producer with no batch in the log may continue with its next sequence number.
 //!
-//! Not exercised: no leader has two batches of one idempotent producer.
+//! The check is not exercised if no leader has two batches from the same idempotent producer.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -16,10 +17,10 @@ use crate::check::{CheckResult, Claim, KafkaFault, Place, Promises};
 use tribunal_model::event::{Acks, ApiKey, BatchFacts, ClientFact, ControllerFact, Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
-/// What the check knows of a replica's log.
+/// The producer batches in one replica's log.
 #[derive(Clone, Debug, Default)]
 struct Copy {
-    /// By producer and base offset: the epoch of a batch, and the sequence after it.
+    /// The producer epoch and next sequence number of each batch, keyed by producer ID and base offset.
     batches: SortedMap<(ProducerId, Offset), (ProducerEpoch, Sequence)>,
     end: Offset,
 }
@@ -27,19 +28,21 @@ struct Copy {
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ProducerSequences {
     copies: SortedMap<(ProcessId, TopicPartition), Copy>,
-    /// The partitions of which some replica may lack batches: for a producer without a batch any sequence is right there.
+    /// The partitions in which a replica may be missing batches. In these partitions, a producer's first batch may have any
+    /// sequence number.
     incomplete: SortedSet<TopicPartition>,
-    /// The partitions in which a leader refused a producer's batch: the next one is in flight already, and another leader may take it.
+    /// The partitions in which a leader rejected a batch. The producer's next batch is already in flight, and another leader may
+    /// accept it.
     refused: SortedSet<TopicPartition>,
-    /// A topic was deleted. In a new one of its name the producers go on with their sequences.
+    /// Whether a topic was deleted. If the topic is recreated, producers continue with their existing sequence numbers.
     is_topic_deleted: bool,
-    /// A new leader may lack records that were acknowledged.
+    /// Whether a new leader may be missing acknowledged records.
     may_lose: bool,
     finding: Finding,
 }
 
 impl ProducerSequences {
-    /// A batch without an idempotent producer. Only the end of a log counts that has others.
+    /// Records a batch from a non-idempotent producer. Only the log end offset is updated, and only if the log is already tracked.
     fn note_other(&mut self, process: ProcessId, partition: TopicPartition, batch: &BatchFacts) {
         if let Some(copy) = self.copies.get_mut(&(process, partition)) {
             copy.end = batch.last.next();
@@ -51,11 +54,11 @@ impl ProducerSequences {
         let copy = self.copies.entry((ctx.event.process, partition)).or_default();
         let before = copy.batches.range((new.id, Offset::ZERO)..(new.id, batch.base)).next_back();
         let may_begin_later = self.is_topic_deleted || self.incomplete.contains(&partition);
-        // The batches before may still be on their way to a former leader.
+        // The earlier batches may still be in flight to a former leader.
         let is_overtaking = batch.leader_epoch > LeaderEpoch(0) || self.refused.contains(&partition);
         if before.is_none() && new.base_sequence != Sequence::FIRST && !may_begin_later {
             let place = ctx.names.place(partition, batch.base);
-            let detail = format!("{place} has sequence {} of producer {}, and no batch before it", new.base_sequence, new.id);
+            let detail = format!("{place} has sequence number {}, but the log has no earlier batch from producer {}", new.base_sequence, new.id);
             let fault = is_overtaking.then_some(KafkaFault::AnyFirstSequence);
             self.finding.violate_unless(ctx, fault, Some(Place::new(partition, batch.base)), detail);
         }
@@ -65,7 +68,8 @@ impl ProducerSequences {
             if new.epoch < *epoch || new.base_sequence != expected {
                 let place = ctx.names.place(partition, batch.base);
                 let detail = format!(
-                    "{place} has sequence {} of producer {} in epoch {}, after epoch {epoch} up to {next} (excluded)",
+                    "{place} has sequence number {} from producer {} in epoch {}, but the producer was at next sequence number \
+                     {next} in epoch {epoch}",
                     new.base_sequence, new.id, new.epoch,
                 );
                 self.finding.violate(ctx, Some(Place::new(partition, batch.base)), detail);
@@ -86,9 +90,9 @@ fn note(copy: &mut Copy, batch: &BatchFacts) {
 impl Check for ProducerSequences {
     const CLAIM: Claim = Claim {
         name: "producer-sequences",
-        sentence: "The sequences of an idempotent producer have no gap in a leader's log.",
-        needs: "batches of idempotent producers",
-        unexercised: "no leader had two batches of one idempotent producer",
+        sentence: "An idempotent producer's sequence numbers have no gaps in a leader's log.",
+        needs: "batches from idempotent producers",
+        unexercised: "no leader stored two batches from the same idempotent producer",
         advisory: false,
     };
 
@@ -116,13 +120,13 @@ impl Check for ProducerSequences {
             self.is_topic_deleted = true;
             return;
         }
-        // The next batch is in flight already. A broker that knows no batch of the producer takes it, and the first one is out of order
-        // from then on (KAFKA-14359).
+        // The next batch is already in flight. A broker that has no state for the producer accepts that batch, and the rejected
+        // batch is then permanently out of order (KAFKA-14359).
         if let Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, partition, .. }) = &ctx.event.fact {
             self.refused.insert(*partition);
             return;
         }
-        // The producer goes on with the sequence after the records that it gave up.
+        // The producer continues with the sequence number that follows the failed records.
         if let Fact::Client(ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. }) = &ctx.event.fact
         {
             self.incomplete.insert(*partition);
@@ -151,7 +155,8 @@ impl Check for ProducerSequences {
                     copy.end = copy.end.min(*to);
                 }
             }
-            // A follower whose log ends before its leader's begins starts anew there, without any producer.
+            // If a follower's log ends before the leader's log start offset, the follower restarts its log there with no producer
+            // state.
             LogFact::LogStartAdvanced { partition, new, .. } => {
                 if let Some(copy) = self.copies.get_mut(&(process, *partition)).filter(|copy| *new > copy.end) {
                     *copy = Copy { end: *new, ..Copy::default() };
@@ -162,9 +167,9 @@ impl Check for ProducerSequences {
                 recovery.batches.iter().for_each(|batch| note(&mut copy, batch));
                 self.copies.insert((process, recovery.partition), copy);
             }
-            // After a long silence a broker forgets a producer, and accepts any sequence of it.
+            // A broker expires the state of an idle producer and then accepts any sequence number from that producer.
             LogFact::LogDeleted { partition }
-            // In the place of one whose disk was replaced.
+            // A newly created log takes the place of the log that was on a replaced disk.
             | LogFact::LogCreated { partition }
             | LogFact::ProducersForgotten { partition, .. } => {
                 self.copies.remove(&(process, *partition));

@@ -1,8 +1,6 @@
-//! The sends of each producer to each partition, in order, and their results.
+//! Tracks the order and outcome of each producer's sends to each partition.
 //!
-//! A *lane* is one producer's sends to one partition.
-//!
-//! Called by: `Checks`; read by `offset-order`, `no-duplicates`, `no-foreign-values` and `converges`.
+//! A *lane* is the sequence of sends from one producer to one partition.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -15,19 +13,19 @@ use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct ClientSends {
     lanes: SortedMap<(ProcessId, TopicPartition), PartitionSends>,
-    /// The number of sends of all producers.
+    /// The number of sends to each partition, summed over all producers.
     by_partition: SortedMap<TopicPartition, u64>,
-    /// How often each record was sent and stored.
+    /// The number of times that each record was sent and stored.
     digests: Digests,
-    /// Producers without idempotence whose sends were repeated, by themselves or by the network.
+    /// The non-idempotent producers that retried a send or whose requests the network duplicated.
     pub(in crate::check) repeaters: SortedSet<ProcessId>,
-    /// Sends that were queued for a deleted topic, and went to the new one of the same name.
+    /// The sends that were queued for a deleted topic and then went to the recreated topic.
     moved: SortedSet<(ProcessId, SendId)>,
-    /// The partitions in which a producer gave a record up whose fate it does not know.
+    /// The lanes in which the producer abandoned a record without knowing whether it was stored.
     gave_up: SortedSet<(ProcessId, TopicPartition)>,
-    /// Those in which an idempotent producer sent a batch again that its leader takes for a later one.
+    /// The lanes in which an idempotent producer retried a batch that the leader had rejected as out of order.
     out_of_order: SortedSet<(ProcessId, TopicPartition)>,
-    /// Those in which it then gave that batch up, and sends all that is open again in a new epoch.
+    /// The lanes in which the producer abandoned an out-of-order batch and resends all pending batches in a new epoch.
     restarted: SortedSet<(ProcessId, TopicPartition)>,
     open: u64,
 }
@@ -45,11 +43,11 @@ struct PartitionSends {
 pub(in crate::check) struct AcknowledgedSend {
     pub(in crate::check) send: SendId,
     pub(in crate::check) offset: Offset,
-    /// The digest of its record.
+    /// The digest of the sent record.
     pub(in crate::check) digest: Digest,
 }
 
-/// Two sends of a lane that were acknowledged in the wrong order.
+/// Two sends in the same lane that were acknowledged out of order.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct Disorder {
     /// The earlier send.
@@ -58,20 +56,20 @@ pub(in crate::check) struct Disorder {
     pub(in crate::check) second: AcknowledgedSend,
 }
 
-/// Whether a log has the record of an acknowledged send at its offset.
+/// Returns whether a replica's log contains the record of an acknowledged send at the acknowledged offset.
 pub(in crate::check) fn stands(ledger: &PartitionLedger, copy: &LogCopy, acked: AcknowledgedSend) -> bool {
     ledger.entry(copy, acked.offset).is_some_and(|entry| entry.digest == acked.digest)
 }
 
-/// A record that was read, and not sent to its partition, or not so often.
+/// A consumed record that was never sent to its partition, or that was read more often than it was sent.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct Foreign {
     pub(in crate::check) offset: Offset,
-    /// How often it was sent, and at how many offsets it was read; `None` if it was never sent.
+    /// The number of times that the record was sent and the number of offsets at which it was read, or `None` if it was never sent.
     pub(in crate::check) sent_and_read: Option<(u32, u32)>,
 }
 
-/// A record that is stored more often than it was sent.
+/// A record that was stored more often than it was sent.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct ExtraCopy {
     pub(in crate::check) offset: Offset,
@@ -79,28 +77,28 @@ pub(in crate::check) struct ExtraCopy {
     pub(in crate::check) stored: u32,
 }
 
-/// Records that were committed, as copies of what was sent.
+/// A summary of newly committed records, including any duplicates among them.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::check) struct Stored {
-    /// How many records must be there once only.
+    /// The number of records that must be stored only once.
     pub(in crate::check) promised: u64,
-    /// How many may be there again, because somebody sent them again.
+    /// The number of records that may be stored twice because they were resent.
     pub(in crate::check) repeated: u64,
-    /// How many are there once too often.
+    /// The number of duplicates.
     pub(in crate::check) copies: u64,
-    /// The first of them that must not be.
+    /// The first duplicate that violates the guarantee.
     pub(in crate::check) wrong: Option<ExtraCopy>,
-    /// The first of them that may be.
+    /// The first duplicate that the configuration allows.
     pub(in crate::check) allowed: Option<ExtraCopy>,
 }
 
 impl ClientSends {
-    /// A producer got a record, or the record went to the topic's new partition. Returns the number of sends to the partition.
+    /// Records a new send, or a send that moved to a recreated topic. Returns the number of sends to the partition.
     pub(in crate::check) fn invoke(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId, digest: Digest) -> u64 {
         let lane = self.lanes.entry((producer, partition)).or_default();
-        // What was queued for a deleted topic comes to the new one behind later sends.
+        // Records that were queued for a deleted topic reach the recreated topic after later sends.
         let index = lane.sends.partition_point(|(known, _)| *known < send);
-        // With metadata of a broker that lags, it may go back to the deleted topic, and come a second time.
+        // Stale metadata from a lagging broker can move a send back to the deleted topic, so the send may arrive here twice.
         let was_here = lane.sends.get(index).is_some_and(|(known, _)| *known == send);
         if !was_here {
             lane.sends.insert(index, (send, digest));
@@ -115,19 +113,19 @@ impl ClientSends {
         *sends
     }
 
-    /// A record that was queued for a deleted topic goes to the new one of the same name.
+    /// Moves a record that was queued for a deleted topic to the recreated topic.
     pub(in crate::check) fn move_on(&mut self, producer: ProcessId, to: TopicPartition, send: SendId, digest: Digest) {
         self.moved.insert((producer, send));
         self.invoke(producer, to, send, digest);
     }
 
-    /// Whether one of the two was queued for a deleted topic. The new one's leader knows nothing of the producer, and takes any of
-    /// its batches first.
+    /// Returns whether either send was queued for a deleted topic. The leader in the recreated topic has no state for the producer
+    /// and accepts its batches in any initial order.
     pub(in crate::check) fn has_moved(&self, producer: ProcessId, sends: Disorder) -> bool {
         [sends.first, sends.second].iter().any(|acked| self.moved.contains(&(producer, acked.send)))
     }
 
-    /// A send was answered, with or without success.
+    /// Marks a send as completed, whether it succeeded or failed.
     pub(in crate::check) fn finish(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId) {
         let Some(lane) = self.lanes.get_mut(&(producer, partition)) else { return };
         if lane.close(send) {
@@ -135,8 +133,8 @@ impl ClientSends {
         }
     }
 
-    /// Adds an acknowledged send. Returns how many of its neighbours it was compared with, or the first in the wrong order that some
-    /// log has.
+    /// Adds an acknowledged send and returns the number of adjacent sends that it was compared with. Returns an error if an
+    /// adjacent send is out of order and its record is still in a replica's log.
     pub(in crate::check) fn acknowledge(
         &mut self,
         producer: ProcessId,
@@ -148,7 +146,7 @@ impl ClientSends {
                 Err(disorder) => disorder,
                 outcome @ Ok(_) => return outcome,
             };
-            // If no log has the neighbour, it was lost, and another record may have its offset.
+            // If no log contains the adjacent record, that record was lost and its offset may have been reused.
             let neighbour = if first.send == acked.send { second } else { first };
             if ledger.copies().iter().any(|copy| stands(ledger, copy, neighbour)) {
                 return Err(Disorder { first, second });
@@ -157,7 +155,7 @@ impl ClientSends {
         }
     }
 
-    /// A poll has returned records. Returns the first one that should not be there.
+    /// Counts the records of a poll. Returns the first record that was never sent or was read more often than it was sent.
     pub(in crate::check) fn read(&mut self, poll: &PollFacts) -> Option<Foreign> {
         let mut foreign = None;
         for record in &poll.records {
@@ -177,23 +175,23 @@ impl ClientSends {
         foreign
     }
 
-    /// The committed log grew.
+    /// Counts the newly committed records and detects duplicates among them.
     pub(in crate::check) fn store(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) -> Stored {
         let mut stored = Stored::default();
         for offset in (commit.from.0..commit.to.0).map(Offset) {
             let Some(entry) = ledger.committed(offset) else { break };
             let Some(tally) = self.digests.get_mut(ledger.partition, entry.digest) else { continue };
             tally.stored += 1;
-            // A broker cannot recognise a repeated batch without the producer's sequence numbers (KIP-98): at-least-once allows the
-            // copy.
+            // Without sequence numbers (KIP-98), a broker cannot recognize a retried batch. At-least-once delivery allows the
+            // duplicate.
             let is_too_often = tally.stored > tally.sent;
-            // A replica that began anew at its leader's log start, or was restarted after a cleaning, does not know the batches that
-            // are gone. As the next leader it does not recognise a retry of them.
+            // A replica that restarted its log at the leader's log start offset, or that restarted after compaction, has no state
+            // for the removed batches. If that replica becomes the leader, it cannot recognize a retry of those batches.
             let is_forgotten = is_too_often && !tally.is_repeated && !ledger.has_before(offset, entry.digest);
             tally.is_repeated |= is_forgotten;
             let (is_repeated, copy) = (tally.is_repeated, ExtraCopy { offset, sent: tally.sent, stored: tally.stored });
             if is_forgotten {
-                // The producer begins a new epoch with it, and sends in that epoch what was in flight behind it.
+                // The producer starts a new epoch with this batch and resends the later in-flight batches in that epoch.
                 self.repeat_open_in(ledger.partition);
             }
             let (count, found) =
@@ -207,7 +205,7 @@ impl ClientSends {
         stored
     }
 
-    /// These records were lost from the committed log.
+    /// Removes records that were lost from the committed log.
     pub(in crate::check) fn unstore(&mut self, partition: TopicPartition, lost: &[ComparedRecord]) {
         for entry in lost {
             if let Some(tally) = self.digests.get_mut(partition, entry.digest) {
@@ -220,20 +218,20 @@ impl ClientSends {
         self.lanes.entry((producer, partition)).or_default().insert(acked)
     }
 
-    /// The record of an acknowledged send was lost.
+    /// Forgets an acknowledged send whose record was lost.
     fn remove(&mut self, producer: ProcessId, partition: TopicPartition, lost: SendId) {
         if let Some(lane) = self.lanes.get_mut(&(producer, partition)) {
             lane.acknowledged.retain(|acked| acked.send != lost);
         }
     }
 
-    /// A producer sends a batch again: `records` of its sends to the partition, from `first` on.
+    /// Records that a producer retried a batch of `records` sends, starting with the send `first`.
     pub(in crate::check) fn repeat_batch(&mut self, producer: ProcessId, partition: TopicPartition, first: SendId, records: u32) {
         self.repeaters.insert(producer);
         self.mark_repeated(producer, partition, first, records);
     }
 
-    /// A producer does not know whether a record is stored, and gives it up.
+    /// Records that a producer abandoned a record without knowing whether it was stored.
     pub(in crate::check) fn give_up(&mut self, producer: ProcessId, partition: TopicPartition) {
         let lane = (producer, partition);
         self.gave_up.insert(lane);
@@ -243,8 +241,8 @@ impl ClientSends {
         }
     }
 
-    /// An idempotent producer sends a batch again that was out of order. After a batch that it gave up it does so in a new epoch (KIP-360),
-    /// and a broker cannot know that an earlier attempt, which arrives late, is the same batch.
+    /// Records that an idempotent producer retried an out-of-order batch. If the producer abandoned an earlier batch, the retry
+    /// uses a new epoch (KIP-360), so the broker cannot recognize a delayed earlier attempt as the same batch.
     pub(in crate::check) fn repeat_out_of_order(
         &mut self,
         producer: ProcessId,
@@ -266,7 +264,7 @@ impl ClientSends {
         }
     }
 
-    /// The network delivers a request of this producer twice: any unanswered send may have been in it.
+    /// Records that the network duplicated a request from this producer. The request may have contained any pending send.
     pub(in crate::check) fn repeat_open(&mut self, producer: ProcessId) {
         self.repeaters.insert(producer);
         for ((of, partition), lane) in &self.lanes {
@@ -285,13 +283,13 @@ impl ClientSends {
         }
     }
 
-    /// Whether an idempotent producer gave up a batch in this partition and went on in a new epoch, so that what was stored before may
-    /// be stored again, behind later records.
+    /// Returns whether an idempotent producer abandoned a batch in this partition and continued in a new epoch. In that case,
+    /// records that were already stored may be stored again after later records.
     pub(in crate::check) fn has_restarted(&self, partition: TopicPartition) -> bool {
         self.restarted.iter().any(|(_, restarted)| *restarted == partition)
     }
 
-    /// Any unanswered send to a partition may be stored twice.
+    /// Allows every pending send to the partition to be stored twice.
     fn repeat_open_in(&mut self, partition: TopicPartition) {
         for (_, lane) in self.lanes.iter().filter(|((_, of), _)| *of == partition) {
             for (_, digest) in lane.sends.iter().skip(lane.first_open) {
@@ -300,7 +298,7 @@ impl ClientSends {
         }
     }
 
-    /// A producer died: its open sends are dropped, and after a restart its sends are numbered from 1 again.
+    /// Drops the pending sends of a producer that has terminated. After a restart, the producer numbers its sends from 1 again.
     pub(in crate::check) fn abandon(&mut self, producer: ProcessId) {
         let mut open = 0;
         self.lanes.retain(|(of, _), lane| {
@@ -312,7 +310,7 @@ impl ClientSends {
         self.open -= open;
     }
 
-    /// The number of unanswered sends.
+    /// Returns the number of pending sends.
     pub(in crate::check) fn open(&self) -> u64 {
         self.open
     }
@@ -332,7 +330,7 @@ impl PartitionSends {
         self.is_open.iter().skip(self.first_open).map(|is_open| u64::from(*is_open)).sum()
     }
 
-    /// Inserts it between the earlier and the later sends, once.
+    /// Inserts an acknowledged send in send order, unless it is already present.
     fn insert(&mut self, acked: AcknowledgedSend) -> Result<usize, Disorder> {
         let at = self.acknowledged.partition_point(|earlier| earlier.send < acked.send);
         if self.acknowledged.get(at).is_none_or(|known| known.send != acked.send) {

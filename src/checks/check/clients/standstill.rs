@@ -1,6 +1,7 @@
-//! Consumers without a group that have stopped reading although there is more. No other check sees one: it skips nothing.
+//! Detects standalone consumers that have stopped reading although more records are available.
 //!
-//! Called by: `converges`, when the cluster itself has come to rest.
+//! No other check detects a stalled consumer, because a stalled consumer skips no records. `converges` runs this test after the
+//! cluster itself has converged.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -19,9 +20,9 @@ pub(in crate::check) struct Standstill {
 
 #[derive(Clone, Debug, Default)]
 struct Progress {
-    /// The next offset that it reads of each partition.
+    /// The consumer's next offset in each partition.
     positions: SortedMap<TopicPartition, Offset>,
-    /// When it last got anywhere, in any partition: one with a backlog keeps the others waiting.
+    /// The last time that the consumer made progress in any partition. A backlog in one partition can delay the other partitions.
     moved_at: Instant,
 }
 
@@ -51,7 +52,7 @@ impl Standstill {
             Fact::Client(ClientFact::PollReturned { poll }) => {
                 reader.positions.insert(poll.partition, poll.position);
             }
-            // Its application has been told, and has to decide where it goes on.
+            // The application has received the error and must choose a new position.
             Fact::Client(ClientFact::ReadFailed { partition, .. } | ClientFact::TruncationDetected { partition, .. }) => {
                 reader.positions.remove(partition);
             }
@@ -60,7 +61,7 @@ impl Standstill {
         }
     }
 
-    /// The first reader that has not moved for half of a `heal-time`, with a record that waits for it.
+    /// Returns the first consumer that has a readable record available but has made no progress for half of `heal-time`.
     pub(in crate::check) fn first(&self, ctx: CheckContext<'_>, shared: Shared<'_>) -> Option<(Place, String)> {
         let (now, patience) = (ctx.event.at, Duration(shared.promises.heal_time.0 / 2));
         let mut still = self.readers.iter().filter(|(_, reader)| now.since(reader.moved_at) >= patience);
@@ -71,15 +72,15 @@ impl Standstill {
                 let end = readable_end(ledger, is_committed_only, now)?;
                 let waiting = (position.0..end.0).map(Offset).find(|offset| ledger.is_readable(*offset))?;
                 let (name, what) = (ctx.names.process(*process), ctx.names.place(*partition, waiting));
-                let detail = format!("{name} has read nothing since {}, although {what} waits for it", reader.moved_at);
+                let detail = format!("{name} has read nothing since {}, although {what} is available", reader.moved_at);
                 Some((Place::new(*partition, waiting), detail))
             })
         })
     }
 }
 
-/// How far the leader lets a consumer read. `None` without a leader, and for a log that has just grown: a marker may have released its
-/// records only now.
+/// Returns the offset up to which the leader lets a consumer read. Returns `None` if there is no leader, or if the log has grown
+/// recently, because a transaction marker may have just made the records visible.
 fn readable_end(ledger: &PartitionLedger, is_committed_only: bool, now: Instant) -> Option<Offset> {
     let (leader, _) = ledger.newest_leader.filter(|_| !ledger.is_deleted)?;
     let leader = ledger.copy(leader).filter(|leader| ledger.pace.settled_end(now, leader.end()) == leader.end())?;

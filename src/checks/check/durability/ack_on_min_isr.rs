@@ -1,14 +1,18 @@
-//! `ack-on-min-isr`: an acks=all answer means at least min.insync.replicas copies.
+//! `ack-on-min-isr`: a record acknowledged with acks=all is stored on at least `min.insync.replicas` replicas.
 //!
-//! Promises: when a leader answers an acks=all request, at least `min.insync.replicas` replicas are in its ISR and have the record
-//! (all replicas, if the partition has fewer, or had when its leader last got its metadata); and no producer gets an
-//! acknowledgement without that answer. Two kinds of members count although they do not have the record: one whose disk has lost it
-//! since, as the leader may not know yet; and one that had it committed and whose log starts behind it by now, as a paused leader
-//! answers late.
+//! When a leader acknowledges an acks=all request, at least `min.insync.replicas` members of its ISR must have the record. If the
+//! partition has fewer replicas than that, or had fewer when the leader last received metadata, all replicas must have the record.
+//! A producer must never report an acknowledgment without such a response from the leader.
 //!
-//! Violated: at a `ProduceCommitted` with fewer copies, or a `SendAcknowledged` of acks=all without such an answer.
+//! Two kinds of ISR members count even though they no longer have the record:
 //!
-//! Not promised: no producer has acks=all. Not exercised: no acks=all request was answered.
+//! * A member whose disk has since lost the record counts, because the leader may not know about the loss yet.
+//! * A member whose log start offset has since passed the committed record counts, because a paused leader may respond late.
+//!
+//! The check fails at a `ProduceCommitted` event with too few replicas, or at an acks=all `SendAcknowledged` event without a
+//! matching response.
+//!
+//! The guarantee does not apply if no producer uses acks=all. The check is not exercised if no acks=all request was acknowledged.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -17,13 +21,13 @@ use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::{CheckResult, Claim, Place};
-use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact};
+use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact, counted};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 
-/// A leader's answer to an acks=all request.
+/// A leader's response to an acks=all request.
 #[derive(Clone, Copy, Debug)]
 struct ProduceAnswer {
-    /// The last record it answers for.
+    /// The offset of the last record that the response acknowledges.
     last: Offset,
     /// The leader's ISR.
     isr: BrokerSet,
@@ -41,7 +45,7 @@ impl AckOnMinIsr {
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, answer: ProduceAnswer) {
         let end = self.answered.entry(ledger.partition).or_default();
         *end = answer.last.next().max(*end);
-        // Of a deleted topic the followers may have deleted their logs before its leader knows.
+        // After a topic is deleted, the followers may delete their logs before the leader learns of the deletion.
         if self.finding.is_violated() || ledger.is_deleted {
             return;
         }
@@ -52,12 +56,12 @@ impl AckOnMinIsr {
         let record = ledger.entry(leader, answer.last);
         let holds = |copy: &LogCopy| ledger.entry(copy, answer.last) == record;
         let is_named = |copy: &LogCopy| matches!(copy.process, ProcessId::Broker(broker) if answer.isr.contains(broker));
-        // The leader counts what followers have fetched, not what they have now: a copy may have lost the record since, or deleted
-        // it by retention.
+        // The leader counts what the followers have fetched, not what they currently store. A follower may since have lost the
+        // record or deleted it through retention.
         let held = |copy: &LogCopy| is_named(copy) && ledger.entry_before_loss(copy, answer.last) == record;
         let is_committed = record.is_some() && ledger.committed(answer.last) == record;
         let outlived = |copy: &LogCopy| is_named(copy) && is_committed && answer.last < copy.start && answer.last < copy.agreed();
-        // An idempotent producer sent a batch again whose records compaction has removed by now: the leader still recognises it.
+        // An idempotent producer retried a batch whose records compaction has since removed. The leader still recognizes the batch.
         let was_cleaned = record.is_none() && answer.last < leader.end();
         let had = |copy: &LogCopy| is_named(copy) && answer.last < copy.agreed();
         let counts = |copy: &&LogCopy| {
@@ -66,8 +70,9 @@ impl AckOnMinIsr {
         let copies = ledger.copies().iter().filter(counts).count();
         if answer.isr.len() < wanted || copies < wanted {
             let detail = format!(
-                "{} was answered with {copies} copies and the ISR {}, but min.insync.replicas is {wanted}",
+                "{} was acknowledged when it was on {} and the ISR was {}, but min.insync.replicas is {wanted}",
                 ctx.names.place(ledger.partition, answer.last),
+                counted(copies, "replica"),
                 answer.isr,
             );
             self.finding.violate(ctx, Some(ledger.place(answer.last)), detail);
@@ -75,12 +80,12 @@ impl AckOnMinIsr {
     }
 
     fn acknowledge(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, acks: Acks, offset: Offset) {
-        // A leader's answer names the last record of a batch and covers all before it.
+        // A leader's response identifies the last record of a batch and covers all earlier offsets.
         let covered = self.answered.get(&partition).is_some_and(|end| offset < *end);
         if acks == Acks::All && !covered && !self.finding.is_violated() {
             let name = ctx.names.process(ctx.event.process);
             let place = ctx.names.place(partition, offset);
-            let detail = format!("{place} was acknowledged to {name} for acks=all, but no leader reported it as committed");
+            let detail = format!("{place} was acknowledged to {name} with acks=all, but no leader reported it as committed");
             self.finding.violate(ctx, Some(Place::new(partition, offset)), detail);
         }
     }
@@ -89,9 +94,9 @@ impl AckOnMinIsr {
 impl Check for AckOnMinIsr {
     const CLAIM: Claim = Claim {
         name: "ack-on-min-isr",
-        sentence: "An acks=all answer means at least min.insync.replicas copies.",
-        needs: "acks=all answers",
-        unexercised: "no request with acks=all was answered",
+        sentence: "A record acknowledged with acks=all is stored on at least min.insync.replicas replicas.",
+        needs: "responses to acks=all requests",
+        unexercised: "no acks=all request was acknowledged",
         advisory: false,
     };
 
@@ -99,7 +104,7 @@ impl Check for AckOnMinIsr {
         matches!(fact, Fact::Replica(ReplicaFact::ProduceCommitted { .. }) | Fact::Client(ClientFact::SendAcknowledged { .. }))
     }
 
-    /// Before the answer counts as a proof that its records are committed.
+    /// Runs before the shared state treats the response as proof that the records are committed.
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::ProduceCommitted { partition, last, isr, min_insync, .. }) => {
@@ -115,7 +120,7 @@ impl Check for AckOnMinIsr {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = ClaimPromise::when(end.promises.acks.contains(&Acks::All), "no producer has acks=all");
+        let promise = ClaimPromise::when(end.promises.acks.contains(&Acks::All), "no producer uses acks=all");
         self.finding.result(&Self::CLAIM, promise, end)
     }
 }

@@ -1,9 +1,9 @@
-//! The acknowledged records and whether a log has them: shared by `acks-all-durable` and `any-ack-durable`.
+//! Tracks acknowledged records and detects their loss, for both `acks-all-durable` and `any-ack-durable`.
 //!
-//! Most acknowledged records are committed soon. For those, one number says up to where a log must agree with the committed log.
-//! Those that are not committed yet (acks=1) wait in a list.
+//! Most acknowledged records are committed quickly. For committed records, it is enough to store the offset up to which a replica's
+//! log must match the committed log. Records that are acknowledged but not yet committed (acks=1) are kept in a pending list.
 //!
-//! Invariant: an acknowledged record is below `settled_end` and in the committed log, or pending.
+//! Invariant: every acknowledged record is either pending or in the committed log below `settled_end`.
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::SortedMap;
@@ -14,7 +14,7 @@ use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
-use tribunal_model::event::Acks;
+use tribunal_model::event::{Acks, counted};
 use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
 
 #[derive(Clone, Copy, Debug)]
@@ -27,11 +27,11 @@ pub(in crate::check) struct AckedRecord {
     pub(in crate::check) step: Step,
 }
 
-/// All acknowledged records that one check judges.
+/// The acknowledged records that one check tracks.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct AckedRecords {
     partitions: SortedMap<TopicPartition, AckedPartition>,
-    /// The records that were lost with the first one.
+    /// The number of records that were lost in the first data loss.
     pub(in crate::check) lost: u64,
     pub(in crate::check) finding: Finding,
 }
@@ -44,7 +44,7 @@ struct AckedPartition {
 }
 
 impl AckedRecords {
-    /// A record was acknowledged: the present leader must have it.
+    /// Adds an acknowledged record and verifies that the current leader has it.
     pub(in crate::check) fn acknowledge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, record: AckedRecord) {
         if self.finding.is_violated() || ledger.is_deleted {
             return;
@@ -58,13 +58,14 @@ impl AckedRecords {
             partition.pending.push_back(record);
         }
         let leader = ledger.newest_leader.and_then(|(leader, _)| ledger.copy(leader));
-        // The answer may arrive when another broker leads already, and no election may follow that would show the loss.
+        // The acknowledgment may arrive after another broker has become the leader, and there may be no later election to reveal
+        // the loss.
         if let Some(leader) = leader.filter(|leader| !has(ledger, leader, record)) {
             self.lose(ctx, ledger, leader, "is the leader");
         }
     }
 
-    /// All changes but an acknowledgement, which both checks take by their own rule.
+    /// Handles every change except acknowledgments, which each of the two checks filters in its own way.
     pub(in crate::check) fn follow(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
@@ -72,12 +73,13 @@ impl AckedRecords {
             ObservedChange::Leads { partition } => self.judge(ctx, ledger.of(partition), process, "became leader"),
             ObservedChange::Recovered { recovery, .. } => {
                 let ledger = ledger.of(recovery.partition);
-                // The only member of the ISR leads as soon as it is back, so what its log lacks is lost before an election shows it.
+                // The only ISR member becomes the leader as soon as it restarts, so any record that it lacks is lost even before
+                // the election.
                 if ledger.is_in_sync(process) && ledger.isr().len() == 1 {
-                    self.judge(ctx, ledger, process, "is the only member of the ISR");
+                    self.judge(ctx, ledger, process, "is the only ISR member");
                 }
             }
-            // Its acknowledged records were deleted with it.
+            // Deleting a partition also deletes its acknowledged records.
             ObservedChange::PartitionDeleted { partition } => {
                 self.partitions.remove(&partition);
             }
@@ -85,7 +87,7 @@ impl AckedRecords {
         }
     }
 
-    /// More is committed: pending records below that are settled.
+    /// Removes newly committed records from the pending list.
     fn settle(&mut self, ledger: &PartitionLedger) {
         if self.finding.is_violated() {
             return;
@@ -98,14 +100,14 @@ impl AckedRecords {
                 partition.pending.remove(kept);
                 partition.settled_end = partition.settled_end.max(record.offset.next());
             } else {
-                // Another record is committed at its offset. It stays in the list, so that the next leader is still compared with
-                // it.
+                // A different record was committed at this offset. The acknowledged record stays pending so that the next leader is
+                // still checked for it.
                 kept += 1;
             }
         }
     }
 
-    /// This replica's log counts from now on: it must have every acknowledged record from its log start on.
+    /// Verifies that a replica whose log has become authoritative has every acknowledged record at or above its log start offset.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
         if self.finding.is_violated() {
             return;
@@ -117,7 +119,7 @@ impl AckedRecords {
         }
     }
 
-    /// At the end of a run: an acknowledged record on fewer than two live replicas is at risk.
+    /// Warns at the end of a run if an acknowledged record is on fewer than two live replicas.
     pub(in crate::check) fn judge_end(&mut self, ledger: &Ledger, live: &Liveness, names: &Names) {
         for ledger in ledger.data_partitions() {
             let Some(partition) = self.partitions.get(&ledger.partition) else { continue };
@@ -129,40 +131,42 @@ impl AckedRecords {
                     .filter(|copy| live.is_live(copy.process) && !copy.is_offline && has(ledger, copy, record))
                     .count()
             };
-            // Replicas lag at the end of the log, so the last record has the fewest copies. Each pending one is examined, because
-            // it may be on the leader alone.
+            // Replicas lag at the end of the log, so the last record has the fewest copies. Every pending record is also examined,
+            // because it may exist only on the leader.
             let youngest = partition.all.iter().max_by_key(|record| record.offset);
             let weakest = partition.pending.iter().chain(youngest).map(|record| (holders(*record), *record));
             let Some((count, record)) = weakest.min_by_key(|(count, record)| (*count, record.offset)) else { continue };
-            // One more failure would lose it. A topic with one replica never had more.
+            // One more failure would lose the record. A topic with a single replica is not reported, because it can never have two
+            // copies.
             if count < replicas.min(2) {
                 let place = names.place(ledger.partition, record.offset);
                 let producer = names.process(record.producer);
                 self.finding.warn(
                     ledger.place(record.offset),
-                    format!("{place}, acknowledged to {producer}, is on {count} live replicas of {replicas}"),
+                    format!("{place} was acknowledged to {producer}, but it is on only {} out of {replicas}", counted(count, "live replica")),
                 );
             }
         }
     }
 
-    /// Reports the lowest acknowledged record that the log lacks.
+    /// Reports the first acknowledged record that is missing from the log.
     fn lose(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, copy: &LogCopy, role: &str) {
         let Some(partition) = self.partitions.get(&ledger.partition) else { return };
         let lost = partition.all.iter().filter(|record| !has(ledger, copy, **record));
         let Some(first) = lost.clone().min_by_key(|record| record.offset) else { return };
         let stands = match ledger.entry(copy, first.offset) {
-            Some(entry) => format!("has another record of {} there", entry.epoch),
-            None => format!("ends at {}", copy.end()),
+            Some(entry) => format!("its log has a different record from epoch {} at that offset", entry.epoch),
+            None => format!("its log ends at offset {}", copy.end()),
         };
         let lost = lost.count();
         self.lost = self.lost.max(lost as u64);
-        let others = match lost - 1 {
-            0 => String::new(),
-            count => format!(" ({count} more records are lost with it)"),
+        let others = match lost {
+            1 => String::new(),
+            _ => format!(" ({} were lost in total)", counted(lost, "record")),
         };
         let detail = format!(
-            "{} was acknowledged to {} (send {}, acks={}) at step {}; {} {role} and {stands}{others}",
+            "an acknowledged record was lost: {} was acknowledged to {} (send {}, acks={}) at step {}; {} {role}, but \
+             {stands}{others}",
             ctx.names.place(ledger.partition, first.offset),
             ctx.names.process(first.producer),
             first.send,
@@ -175,7 +179,7 @@ impl AckedRecords {
         };
         if ledger.is_beyond_promise || ledger.copies().iter().any(was_given_up) {
             self.finding.note_unpromised(ctx, ledger.place(first.offset), detail);
-            // The loss is noted once. Later leaders are compared only with records that are still promised.
+            // The loss is reported only once. Later leaders are checked only for the records that are still guaranteed.
             let kept = |record: &AckedRecord| has(ledger, copy, *record);
             if let Some(partition) = self.partitions.get_mut(&ledger.partition) {
                 partition.all.retain(kept);
@@ -196,12 +200,12 @@ impl AckedPartition {
     }
 }
 
-/// Whether the log has the record, or starts after it: retention and DeleteRecords (KIP-107) lose nothing.
+/// Returns whether the log contains the record or starts after it. Retention and DeleteRecords (KIP-107) do not count as data loss.
 fn has(ledger: &PartitionLedger, copy: &LogCopy, record: AckedRecord) -> bool {
     ledger.holds(copy, record.offset, record.digest)
 }
 
-/// Kafka's value of the setting `acks`.
+/// Returns the value of `acks` as it is written in a producer configuration.
 pub(in crate::check) fn acks_word(acks: Acks) -> &'static str {
     match acks {
         Acks::None => "0",

@@ -1,15 +1,21 @@
-//! `acks-all-durable`: no record acknowledged to an acks=all producer is lost.
+//! `acks-all-durable`: no record acknowledged with acks=all is lost.
 //!
-//! Promises: an acknowledged record is at its offset in the log of every later leader, unless the log start has passed it.
+//! Every later leader must have the acknowledged record at the same offset, unless the log start offset has passed the record.
 //!
-//! Violated: at the first `BecameLeader` (of the newest epoch; a broker that acts on old metadata serves no client), or
-//! `LogRecovered` of the only member of the committed ISR, whose log lacks an acknowledged record or has another one there; or at a
-//! `SendAcknowledged` that arrives when there is such a leader already.
+//! The check fails at the first of these events at which the log lacks an acknowledged record or has a different record at its
+//! offset:
 //!
-//! At risk: when the run ends, an acknowledged record is on fewer than two live replicas, although there should be more.
+//! * A broker becomes the leader in the newest epoch (`BecameLeader`). A broker that acts on stale metadata is ignored, because it
+//!   serves no clients.
+//! * The only member of the committed ISR recovers its log (`LogRecovered`).
+//! * An acknowledgment arrives after a leader without the record has taken over (`SendAcknowledged`).
 //!
-//! Not promised: no producer has acks=all, an unclean leader election is allowed, disks may lose `min.insync.replicas` or more
-//! copies, or all eligible replicas had an unclean shutdown (KIP-966). Not exercised: nothing was acknowledged.
+//! The result is `at-risk` if an acknowledged record of a replicated partition is on fewer than two live replicas when the run
+//! ends.
+//!
+//! The guarantee does not apply if no producer uses acks=all, if unclean leader election is enabled, if `min.insync.replicas` or
+//! more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The check is not exercised if no
+//! record was acknowledged.
 
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::AckedRecords;
@@ -24,8 +30,8 @@ pub(in crate::check) struct AcksAllDurable(pub(in crate::check) AckedRecords);
 impl Check for AcksAllDurable {
     const CLAIM: Claim = Claim {
         name: "acks-all-durable",
-        sentence: "No record acknowledged to an acks=all producer is lost.",
-        needs: "acknowledgements of acks=all",
+        sentence: "No record acknowledged with acks=all is lost.",
+        needs: "records acknowledged with acks=all",
         unexercised: "no record was acknowledged with acks=all",
         advisory: false,
     };
@@ -45,7 +51,7 @@ impl Check for AcksAllDurable {
         let promise = if end.promises.acks.contains(&Acks::All) {
             self.0.finding.unless_beyond(end.promises.copies_are_kept())
         } else {
-            ClaimPromise::when(false, "no producer has acks=all")
+            ClaimPromise::when(false, "no producer uses acks=all")
         };
         self.0.finding.result(&Self::CLAIM, promise, end)
     }

@@ -1,12 +1,13 @@
-//! `any-ack-durable`: no acknowledged record at all is lost.
+//! `any-ack-durable`: no acknowledged record is lost, whether it was sent with acks=1 or acks=all.
 //!
-//! Promises: nothing. acks=1 confirms only the leader's own append, so this is advisory: it shows the cost, and decides only where
-//! the expectation names it. acks=0 has no acknowledgement.
+//! Kafka does not guarantee this property, because acks=1 confirms only that the leader appended the record. The check is therefore
+//! advisory. It shows the cost of acks=1 and affects the verdict only if the scenario's expectation names it. Records sent with
+//! acks=0 are never acknowledged.
 //!
-//! Violated: as `acks-all-durable`, for records acknowledged with acks=1 or acks=all (companion: `acks-all-durable`, when the
-//! record was acknowledged with acks=all).
+//! The check fails, or reports `at-risk`, under the same conditions as `acks-all-durable`. If the lost record was acknowledged with
+//! acks=all, both checks fail.
 //!
-//! At risk: as `acks-all-durable`. Not exercised: nothing was acknowledged.
+//! The check is not exercised if no record was acknowledged.
 
 use crate::check::change::ObservedChange;
 use crate::check::durability::acked::AckedRecords;
@@ -21,8 +22,8 @@ pub(in crate::check) struct AnyAckDurable(pub(in crate::check) AckedRecords);
 impl Check for AnyAckDurable {
     const CLAIM: Claim = Claim {
         name: "any-ack-durable",
-        sentence: "No acknowledged record at all is lost (advisory: acks=1 does not promise it).",
-        needs: "acknowledgements",
+        sentence: "No acknowledged record is lost (advisory: acks=1 does not guarantee this).",
+        needs: "acknowledged records",
         unexercised: "no record was acknowledged",
         advisory: true,
     };

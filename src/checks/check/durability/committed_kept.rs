@@ -1,18 +1,24 @@
-//! `committed-kept`: nothing below the true high watermark is ever lost.
+//! `committed-kept`: no committed record is lost.
 //!
-//! Promises: every replica that may be elected cleanly, which is each member of the committed ISR and each eligible leader replica
-//! (KIP-966), keeps every committed record at its offset. A record that a consumer has read counts as committed. A replica whose
-//! disk lost data does not count from `DiskLost` until it is in neither set. In the metadata log, a record that a quorum leader
-//! reported as committed is never truncated and never committed with another content.
+//! Every replica that can be elected cleanly must keep every committed record at its offset. These replicas are the members of the
+//! committed ISR and the eligible leader replicas (KIP-966). A record that a consumer has read counts as committed. A replica whose
+//! disk lost data is exempt from the `DiskLost` event until it has left both sets. In the metadata log, a record that a quorum
+//! leader reported as committed must never be truncated or replaced.
 //!
-//! Violated: at a `LogTruncated` or `LogRecovered` of a member of the ISR that removes a committed record; at a `PartitionChanged`
-//! that elects, or takes into the ISR or among the eligible leaders, a replica without one; at a `HighWatermarkAdvanced` over
-//! another record than the committed one; and for the metadata log at a `LogTruncated` of a server whose disk is whole, or at a
-//! `MetadataCommitted` over another record. A high watermark ahead of the ISR is a matter of `strong-isr` alone. Companions:
-//! `strong-isr`, `leader-completeness`.
+//! The check fails in these cases:
 //!
-//! Not promised: an unclean leader election is allowed (the metadata log has none), disks may lose `min.insync.replicas` or more
-//! copies, or all eligible replicas had an unclean shutdown (KIP-966). Not exercised: no such event while something was committed.
+//! * An ISR member loses a committed record at a `LogTruncated` or `LogRecovered` event.
+//! * A `PartitionChanged` event elects a replica that lacks a committed record, or adds that replica to the ISR or the eligible
+//!   leader replicas.
+//! * A `HighWatermarkAdvanced` or `MetadataCommitted` event commits a different record at an offset that is already committed.
+//! * A node with an intact disk truncates committed metadata (`LogTruncated`).
+//!
+//! `strong-isr` and `leader-completeness` often fail together with this check. Only `strong-isr` reports a high watermark that is
+//! ahead of the ISR.
+//!
+//! The guarantee does not apply if unclean leader election is enabled (the metadata log has no unclean elections), if
+//! `min.insync.replicas` or more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The
+//! check is not exercised if none of the listed events occurred after a record was committed.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
@@ -32,47 +38,47 @@ pub(in crate::check) struct CommittedKept {
 impl CommittedKept {
     fn judge_replica(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId) {
         if ledger.is_candidate(process) {
-            let role = if ledger.is_in_sync(process) { "is in the ISR" } else { "is an eligible leader" };
+            let role = if ledger.is_in_sync(process) { "is in the ISR" } else { "is an eligible leader replica" };
             self.require(ctx, ledger, process, role);
         }
     }
 
-    /// Before a `LogTruncated` of the metadata log is applied.
+    /// Checks a truncation of the metadata log before the truncation is applied.
     fn judge_metadata_cut(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, to: Offset) {
         let Some(copy) = ledger.copy(ctx.event.process).filter(|copy| !copy.is_suspect) else { return };
         self.metadata.judge();
-        // A server may truncate what is not committed, and its records that differ from the committed ones.
+        // A node may truncate uncommitted records and records that diverge from the committed log.
         let kept = copy.agreed().min(ledger.committed_end());
         if to < kept {
             let name = ctx.names.process(ctx.event.process);
             let place = ctx.names.place(ledger.partition, to);
-            let detail = format!("{place} was committed (up to {}), but {name} truncates it", ledger.committed_end());
+            let detail = format!("{name} truncated the committed record at {place} (the committed log ends at offset {})", ledger.committed_end());
             self.metadata.violate(ctx, Some(ledger.place(to)), detail);
         }
     }
 
-    /// After `PartitionChanged`; `before` is the state until now.
+    /// Checks a `PartitionChanged` event. `before` holds the previous partition state.
     fn judge_change(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, before: Option<&PartitionFacts>) {
         let Some(now) = &ledger.facts else { return };
         let old_isr = before.map_or(BrokerSet::EMPTY, |before| before.isr);
         let old_elr = before.map_or(BrokerSet::EMPTY, |before| before.elr);
         if let Some(leader) = now.leader.filter(|leader| before.is_none_or(|before| before.leader != Some(*leader))) {
-            self.require(ctx, ledger, ProcessId::Broker(leader), "was elected");
+            self.require(ctx, ledger, ProcessId::Broker(leader), "was elected leader");
         }
         for broker in now.isr.iter().filter(|broker| !old_isr.contains(*broker)) {
             self.require(ctx, ledger, ProcessId::Broker(broker), "joined the ISR");
         }
-        // An eligible leader replica may be elected without data loss, as a member of the ISR may (KIP-966).
+        // Like an ISR member, an eligible leader replica must be safe to elect without data loss (KIP-966).
         for broker in now.elr.iter().filter(|broker| !old_elr.contains(*broker)) {
-            self.require(ctx, ledger, ProcessId::Broker(broker), "became an eligible leader");
+            self.require(ctx, ledger, ProcessId::Broker(broker), "became an eligible leader replica");
         }
     }
 
-    /// After a leader committed another record at a committed offset.
+    /// Reports that a leader committed a different record at an offset that was already committed.
     fn judge_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) {
         let name = ctx.names.process(ctx.event.process);
         let detail =
-            format!("{} was committed, but {name} commits another record there", ctx.names.place(ledger.partition, offset));
+            format!("{name} committed a different record at {}, which was already committed", ctx.names.place(ledger.partition, offset));
         if ledger.is_given_up(epoch) {
             return self.data.note_unpromised(ctx, ledger.place(offset), detail);
         }
@@ -86,21 +92,22 @@ impl CommittedKept {
         }
         self.data.judge();
         let copy = ledger.copy(process);
-        // The controller cannot know that a disk has lost data. Such a replica is judged again once it has left the ISR and the
-        // eligible leaders.
+        // The controller cannot know that a disk has lost data. The affected replica is checked again after it has left the ISR and
+        // the eligible leader replicas.
         if copy.is_some_and(|copy| copy.is_suspect || ledger.holds_all_committed(copy)) {
             return;
         }
         let offset = copy.map_or(Offset::ZERO, LogCopy::agreed);
         let end = copy.map_or(Offset::ZERO, LogCopy::end);
         let detail = format!(
-            "{} was committed (the true high watermark is {}), and {} {role} and {}",
+            "the committed record at {} is missing from a replica (the committed log ends at offset {}): {} {role}, but \
+             its log {}",
             ctx.names.place(ledger.partition, offset),
             ledger.committed_end(),
             ctx.names.process(process),
-            if offset < end { "has another record there".to_owned() } else { format!("ends at {end}") },
+            if offset < end { "has a different record at that offset".to_owned() } else { format!("ends at offset {end}") },
         );
-        // Every eligible replica had an unclean shutdown: Kafka elects one of them all the same, and its log may be shorter.
+        // Every eligible replica shut down uncleanly. Kafka still elects one of them, even though its log may be missing records.
         if ledger.is_beyond_promise {
             return self.data.note_unpromised(ctx, ledger.place(offset), detail);
         }
@@ -111,9 +118,9 @@ impl CommittedKept {
 impl Check for CommittedKept {
     const CLAIM: Claim = Claim {
         name: "committed-kept",
-        sentence: "Nothing below the true high watermark is ever lost.",
-        needs: "changes of the ISR or of a member's log with something committed",
-        unexercised: "neither an ISR nor a member's log changed after a record was committed",
+        sentence: "No committed record is lost.",
+        needs: "ISR or log changes after a record was committed",
+        unexercised: "no ISR and no ISR member's log changed after a record was committed",
         advisory: false,
     };
 
@@ -121,7 +128,8 @@ impl Check for CommittedKept {
     fn follow(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
-            // A log that ends before its leader's start is replaced by a snapshot, which has the committed state (KIP-630).
+            // A log that ends before the leader's log start offset is replaced by a snapshot, which contains the committed state
+            // (KIP-630).
             ObservedChange::Truncating { partition: TopicPartition::METADATA, to, why }
                 if why != TruncationReason::BehindLogStart =>
             {

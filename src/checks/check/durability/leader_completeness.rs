@@ -1,15 +1,16 @@
-//! `leader-completeness`: a new leader holds everything committed before.
+//! `leader-completeness`: a new leader has every record that earlier leaders committed.
 //!
-//! Promises: what a leader of an earlier epoch committed is in the log of every leader of a later one (Raft's property of that
-//! name; in Kafka it follows from electing only members of the ISR). The same holds for the metadata log and the leaders of its
-//! quorum.
+//! This is Raft's Leader Completeness property. For partitions, Kafka achieves the property by electing only ISR members. The check
+//! also covers the metadata log and the leaders of the metadata quorum.
 //!
-//! Violated: at a `BecameLeader` or `QuorumLeaderElected` whose log differs from the committed log below the end that leaders of
-//! earlier epochs committed; or at a `HighWatermarkAdvanced` or `MetadataCommitted` of an old leader beyond the log of the newest
-//! one. Companions: `acks-all-durable` and `any-ack-durable`, when the record was acknowledged; `committed-kept` and `strong-isr`.
+//! The check fails at a `BecameLeader` or `QuorumLeaderElected` event if the new leader's log lacks a record that was committed in
+//! an earlier epoch. The check also fails at a `HighWatermarkAdvanced` or `MetadataCommitted` event if an old leader commits
+//! records that the newest leader lacks. `committed-kept` and `strong-isr` often fail at the same time. If the record was
+//! acknowledged, so do `acks-all-durable` and `any-ack-durable`.
 //!
-//! Not promised: an unclean leader election is allowed (the quorum has none), disks may lose `min.insync.replicas` or more copies,
-//! or all eligible replicas had an unclean shutdown (KIP-966). Not exercised: no leader followed another.
+//! The guarantee does not apply if unclean leader election is enabled (the metadata quorum has no unclean elections), if
+//! `min.insync.replicas` or more replicas may lose data on disk, or if all eligible replicas shut down uncleanly (KIP-966). The
+//! check is not exercised if leadership never changed.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
@@ -26,7 +27,7 @@ pub(in crate::check) struct LeaderCompleteness {
 
 impl LeaderCompleteness {
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: ProcessId, epoch: LeaderEpoch) {
-        // The first leader follows no other.
+        // The first leader has no predecessor.
         if epoch == LeaderEpoch::ZERO || (!ledger.is_data() && ledger.committed_end() == Offset::ZERO) {
             return;
         }
@@ -34,7 +35,7 @@ impl LeaderCompleteness {
         self.require(ctx, ledger, leader, epoch, ledger.committed_before(epoch));
     }
 
-    /// After the leader of `epoch` committed all below `end`: if there is a later leader already, it must have that.
+    /// Verifies that any newer leader has the records that the leader of `epoch` committed below `end`.
     fn judge_commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, epoch: LeaderEpoch, end: Offset) {
         if let Some((leader, _)) = ledger.newest_leader.filter(|(_, newest)| *newest > epoch) {
             self.require(ctx, ledger, leader, epoch, end);
@@ -52,10 +53,11 @@ impl LeaderCompleteness {
         }
         let offset = copy.agreed();
         let detail = format!(
-            "{} was committed (up to {end}) before {} led, whose log {}",
+            "a new leader lacks the committed record at {}: an earlier leader committed up to offset {end}, but the log \
+             of {} {}",
             ctx.names.place(ledger.partition, offset),
             ctx.names.process(leader),
-            if offset < copy.end() { "has another record there".to_owned() } else { format!("ends at {offset}") },
+            if offset < copy.end() { "has a different record there".to_owned() } else { format!("ends at offset {offset}") },
         );
         if ledger.is_given_up(epoch) {
             return self.data.note_unpromised(ctx, ledger.place(offset), detail);
@@ -67,9 +69,9 @@ impl LeaderCompleteness {
 impl Check for LeaderCompleteness {
     const CLAIM: Claim = Claim {
         name: "leader-completeness",
-        sentence: "A new leader holds everything committed before.",
-        needs: "leaders that followed another",
-        unexercised: "no leader followed another",
+        sentence: "A new leader has every record that earlier leaders committed.",
+        needs: "leader changes",
+        unexercised: "leadership never changed",
         advisory: false,
     };
 

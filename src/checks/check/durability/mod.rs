@@ -1,4 +1,4 @@
-//! Whether records survive: what was acknowledged, committed, and held by the replicas in sync.
+//! Checks that acknowledged and committed records survive, and that the in-sync replicas store them.
 
 pub(super) mod ack_on_min_isr;
 pub(super) mod acked;

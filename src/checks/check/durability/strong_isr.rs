@@ -1,14 +1,16 @@
-//! `strong-isr`: below a leader's high watermark all members of the controller's ISR are identical.
+//! `strong-isr`: all members of the controller's ISR have identical logs below the leader's high watermark.
 //!
-//! Promises: what a leader shows to consumers or confirms for acks=all is on every replica that may be elected cleanly: the members
-//! of the ISR, and the eligible leader replicas outside of it (KIP-966). A replica whose disk lost data does not count from
-//! `DiskLost` until it is in neither set.
+//! Any record that a leader exposes to consumers or acknowledges with acks=all must be on every replica that can be elected
+//! cleanly. These replicas are the ISR members and the eligible leader replicas (KIP-966). A replica whose disk lost data is exempt
+//! from the `DiskLost` event until it has left both sets.
 //!
-//! Violated: at `HighWatermarkAdvanced`, `BecameLeader`, `PartitionChanged`, `LogTruncated` or `LogRecovered` after which a replica
-//! that acts as leader has a record below its high watermark that a member of the committed ISR does not have. Companions:
-//! `committed-kept`, when a copy is lost or a member joins without it; a high watermark ahead of the ISR violates this check alone.
+//! The check fails if a replica that acts as the leader has a record below its high watermark that a member of the committed ISR
+//! lacks. The logs are compared after each `HighWatermarkAdvanced`, `BecameLeader`, `PartitionChanged`, `LogTruncated` and
+//! `LogRecovered` event. `committed-kept` also fails if a member loses the record or joins the ISR without it. Only this check
+//! reports a high watermark that is ahead of the ISR.
 //!
-//! Not promised: an unclean leader election is allowed. Not exercised: no leader with a high watermark above 0.
+//! The guarantee does not apply if unclean leader election is enabled. The check is not exercised if no leader had a high watermark
+//! above 0.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
@@ -21,7 +23,7 @@ use tribunal_model::ids::Offset;
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct StrongIsr(Finding);
 
-/// The text of a difference below a leader's high watermark, with a member of this set.
+/// Describes how the log of `member`, which belongs to `set`, differs from the leader's log below the high watermark.
 pub(in crate::check) fn describe(
     ctx: CheckContext<'_>,
     ledger: &PartitionLedger,
@@ -31,19 +33,19 @@ pub(in crate::check) fn describe(
     set: &str,
 ) -> String {
     format!(
-        "{} is below the high watermark {} of {}, and {} is in {set} and has {}",
+        "{} is below the high watermark ({}) of leader {}, but {}, a member of {set}, has {}",
         ctx.names.place(ledger.partition, offset),
         leader.high_watermark,
         ctx.names.process(leader.process),
         ctx.names.process(member.process),
-        if ledger.entry(member, offset).is_some() { "another record there" } else { "none there" },
+        if ledger.entry(member, offset).is_some() { "a different record at that offset" } else { "no record at that offset" },
     )
 }
 
 impl Check for StrongIsr {
     const CLAIM: Claim = Claim {
         name: "strong-isr",
-        sentence: "Below a leader's high watermark all members of the controller's ISR are identical.",
+        sentence: "All members of the controller's ISR have identical logs below the leader's high watermark.",
         needs: "comparisons of a leader with its ISR",
         unexercised: "no leader was compared with its ISR",
         advisory: false,
@@ -71,7 +73,7 @@ impl Check for StrongIsr {
     }
 }
 
-/// The set of the controller that has it.
+/// Describes the set that contains `member`, which is either the ISR or the eligible leader replicas.
 fn standing(ledger: &PartitionLedger, member: &LogCopy) -> String {
     if ledger.is_in_sync(member.process) {
         return format!("ISR {}", ledger.isr());

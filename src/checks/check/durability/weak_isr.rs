@@ -1,15 +1,18 @@
-//! `weak-isr`: below a leader's high watermark all members of its own ISR are identical.
+//! `weak-isr`: all members of the leader's local ISR have identical logs below the leader's high watermark.
 //!
-//! Promises: what a leader shows to consumers or confirms for acks=all is on every replica of its own ISR, whatever the controller
-//! has decided meanwhile. A member whose disk lost data does not count until the leader's ISR no longer has it, nor for a leader
-//! that learns only later, in an old epoch, that it leads with that member.
+//! Any record that a leader exposes to consumers or acknowledges with acks=all must be on every replica in the leader's local view
+//! of the ISR, regardless of later controller decisions. A member whose disk lost data is exempt until the leader removes it from
+//! the ISR. That member is also exempt for a broker that belatedly becomes the leader of an old epoch whose ISR includes the
+//! member.
 //!
-//! Violated: at the events of `strong-isr`, and at `IsrAdopted`, if a replica that acts as leader has a record below its high
-//! watermark that a member of its own ISR does not have. Companion: `strong-isr`, when the committed ISR has the member too.
+//! The check fails if a replica that acts as the leader has a record below its high watermark that a member of its local ISR lacks.
+//! The logs are compared at the same events as for `strong-isr`, and also at `IsrAdopted`. If the member is in the committed ISR
+//! too, `strong-isr` also fails.
 //!
-//! Not promised: an unclean leader election is allowed. Not exercised: no leader with a high watermark above 0.
+//! The guarantee does not apply if unclean leader election is enabled. The check is not exercised if no leader had a high watermark
+//! above 0.
 //!
-//! Source: WeakIsr of the TLA+ specification of KIP-101, 279 and 320.
+//! This check implements the WeakIsr property from the TLA+ specification of KIP-101, KIP-279 and KIP-320.
 
 use crate::check::change::ObservedChange;
 use crate::check::durability::strong_isr::describe;
@@ -25,7 +28,8 @@ use tribunal_model::ids::ProcessId;
 pub(in crate::check) struct WeakIsr(Finding);
 
 impl WeakIsr {
-    /// `is_compared`: every member of the committed ISR was just compared with every leader, and is like it. The others are left.
+    /// Compares each leader with its local ISR. If `is_compared` is true, all members of the committed ISR have just been found to
+    /// match every leader, so only additional members still need a comparison.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, is_compared: bool) {
         if self.0.is_violated() || !ledger.is_data() {
             return;
@@ -49,7 +53,7 @@ impl WeakIsr {
 
     fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: &LogCopy, member: &LogCopy) {
         if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark) {
-            let detail = describe(ctx, ledger, leader, member, offset, &format!("its ISR {}", leader.quorum.isr));
+            let detail = describe(ctx, ledger, leader, member, offset, &format!("the leader's local ISR {}", leader.quorum.isr));
             self.0.violate(ctx, Some(ledger.place(offset)), detail);
         }
     }
@@ -58,9 +62,9 @@ impl WeakIsr {
 impl Check for WeakIsr {
     const CLAIM: Claim = Claim {
         name: "weak-isr",
-        sentence: "Below a leader's high watermark all members of its own ISR are identical.",
-        needs: "comparisons of a leader with its own ISR",
-        unexercised: "no leader was compared with its own ISR",
+        sentence: "All members of the leader's local ISR have identical logs below the leader's high watermark.",
+        needs: "comparisons of a leader with its local ISR",
+        unexercised: "no leader was compared with its local ISR",
         advisory: false,
     };
 

@@ -1,16 +1,19 @@
-//! `fetched-offset`: an OffsetFetch answer is never below the latest committed offset of the group.
+//! `fetched-offset`: an OffsetFetch response never returns less than the group's latest committed offset.
 //!
-//! A consumer that gets an older offset reads records again; one that gets none starts where `auto.offset.reset` says.
+//! A consumer that receives a stale offset reprocesses records. A consumer that receives no offset falls back to
+//! `auto.offset.reset`.
 //!
-//! A commit while the answer is on its way need not be in it: the answer is compared with the lowest offset that the group had
-//! committed since the request was sent. (A group may be rewound: then the latest offset is the lower one.) A commit whose answer its
-//! consumer never got may have been stored at any time since, also after later ones: its offset is a right answer too.
+//! A response does not have to reflect a commit that happens while the request or response is in flight. The check therefore
+//! compares the response with the group's lowest committed offset since the request was sent. If the group was rewound, the lowest
+//! offset is also the latest. A commit that was never acknowledged may have been stored at any later time, even after newer
+//! commits, so its offset is also a valid response.
 //!
-//! Violated: at the `PositionSet` with which a consumer takes over such an answer. Not promised where disks may lose
-//! `min.insync.replicas` or more copies, or where there is only one: `__consumer_offsets` is a log like others. The answer of a
-//! coordinator that has a successor is not judged: Kafka lets it answer until it knows that.
+//! The check fails at the `PositionSet` event at which a consumer uses the stale offset. Responses from a former coordinator are
+//! ignored, because Kafka lets a coordinator respond until it learns that it was replaced.
 //!
-//! Not exercised: no consumer fetched a committed offset.
+//! `__consumer_offsets` can lose data like any other topic. The guarantee therefore does not apply if that topic has only one
+//! replica, or if `min.insync.replicas` or more replicas may lose data on disk. The check is not exercised if no consumer fetched a
+//! committed offset.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -23,10 +26,11 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, ProcessId, TopicPartition};
 
-/// A consumer's latest OffsetFetch.
+/// A consumer's latest OffsetFetch request.
 #[derive(Clone, Debug, Default)]
 struct LatestOffsetFetch {
-    /// The lowest offset committed since it was sent, if it changed since; `None` if one was deleted.
+    /// The lowest committed offset of each partition whose offset has changed since the request was sent. `None` means that the
+    /// partition had no committed offset at some point.
     lowest: SortedMap<TopicPartition, Option<Offset>>,
     answered_by: Option<ProcessId>,
 }
@@ -36,13 +40,13 @@ pub(in super::super) struct FetchedOffset {
     stored: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
     group_of: SortedMap<ProcessId, GroupId>,
     requests: SortedMap<ProcessId, LatestOffsetFetch>,
-    /// How many commits of an offset have no successful answer.
+    /// The number of commits of each offset that have not received a successful response.
     open: SortedMap<(GroupId, TopicPartition, Offset), u32>,
     /// The number of partitions of `__consumer_offsets`.
     partitions: u32,
-    /// Whether each of them has one replica only.
+    /// Whether `__consumer_offsets` has a replication factor of 1.
     has_one_copy: bool,
-    /// Each of them with its last leader and that one's epoch.
+    /// The latest leader epoch and leader of each `__consumer_offsets` partition.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
     finding: Finding,
 }
@@ -51,7 +55,7 @@ impl FetchedOffset {
     fn observe_group(&mut self, event: &Event, fact: &GroupFact) {
         match fact {
             GroupFact::CoordinatorLoading { partition, epoch } => {
-                // A broker that learns late of its leadership may load the partition after its successor.
+                // A broker that learns of its leadership late may load the partition after its successor has loaded it.
                 let newest = self.coordinators.entry(partition.partition).or_insert((*epoch, event.process));
                 *newest = (*newest).max((*epoch, event.process));
             }
@@ -70,20 +74,20 @@ impl FetchedOffset {
 
     fn store(&mut self, group: &GroupId, partition: TopicPartition, offset: Option<Offset>) {
         let stored = self.stored.entry(group.clone()).or_default();
-        // The coordinator may have answered before this commit, so the offset from before it is a right answer too.
+        // The coordinator may have responded before this commit, so the previous offset is also a valid response.
         let before = match offset {
             Some(offset) => stored.insert(partition, offset),
             None => stored.remove(&partition),
         };
         let waiting = self.requests.iter_mut().filter(|(consumer, _)| self.group_of.get(consumer) == Some(group));
         for (_, request) in waiting {
-            // `None`, no offset at all, is the lowest.
+            // `None`, which means no committed offset, sorts below every offset.
             let lowest = request.lowest.entry(partition).or_insert(before);
             *lowest = (*lowest).min(offset);
         }
     }
 
-    /// A commit is sent, or has succeeded.
+    /// Increments the pending count when a commit is sent, and decrements the count when the commit succeeds.
     fn count_open(&mut self, commit: &CommitFacts, is_sent: bool) {
         for (partition, offset) in &commit.offsets {
             let key = (commit.group.clone(), *partition, *offset);
@@ -101,7 +105,7 @@ impl FetchedOffset {
             return;
         }
         if !message.is_response {
-            // What was committed before the request has to be in its answer: only later changes are noted.
+            // The response must reflect every commit that preceded the request, so only later changes are tracked.
             self.requests.insert(event.process, LatestOffsetFetch::default());
         } else if let Some(request) = self.requests.get_mut(to) {
             request.answered_by = Some(event.process);
@@ -113,7 +117,7 @@ impl FetchedOffset {
         let Some(group) = self.group_of.get(&consumer) else { return };
         let Some(request) = self.requests.get(&consumer) else { return };
         let coordinator = self.coordinators.get(&offsets_partition(group, self.partitions)).map(|(_, broker)| *broker);
-        // A former coordinator answers from its own copy until it learns of its successor.
+        // A former coordinator responds from its local state until it learns that it was replaced.
         if coordinator.is_none() || request.answered_by != coordinator {
             return;
         }
@@ -122,9 +126,9 @@ impl FetchedOffset {
         let lowest = request.lowest.get(&partition).copied().unwrap_or(newest);
         let is_open = |offset| self.open.contains_key(&(group.clone(), partition, offset));
         if answer < lowest && !answer.is_some_and(is_open) {
-            let answer = answer.map_or_else(|| "no offset".to_owned(), |offset| offset.to_string());
+            let answer = answer.map_or_else(|| "no offset".to_owned(), |offset| format!("offset {offset}"));
             let detail = format!(
-                "{} got {answer} for {}, but {group} had committed {}",
+                "{} received {answer} from the coordinator for {}, but group {group} had committed offset {}",
                 ctx.names.process(consumer),
                 ctx.names.partition(partition),
                 lowest.unwrap_or_default(),
@@ -137,7 +141,7 @@ impl FetchedOffset {
 impl Check for FetchedOffset {
     const CLAIM: Claim = Claim {
         name: "fetched-offset",
-        sentence: "An OffsetFetch answer is never below the latest committed offset of the group.",
+        sentence: "An OffsetFetch response never returns less than the group's latest committed offset.",
         needs: "committed offsets fetched",
         unexercised: "no committed offset was fetched",
         advisory: false,
@@ -172,7 +176,7 @@ impl Check for FetchedOffset {
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
         let promise = if self.has_one_copy {
-            ClaimPromise::when(false, "offsets.topic.replication.factor=1: committed offsets are on one disk")
+            ClaimPromise::when(false, "offsets.topic.replication.factor=1, so committed offsets are stored on only one disk")
         } else {
             end.promises.copies_are_kept()
         };

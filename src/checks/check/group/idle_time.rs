@@ -1,17 +1,16 @@
-//! How long partitions of a group had no owner: the cost of a rebalance.
+//! Measures the cost of rebalances as the time during which a group's partitions have no owner.
 //!
-//! A partition is idle from the moment its last owner revokes it, loses it or dies until its next owner, which may be the same
-//! consumer, has a position. Before its first owner it is not idle. When the run ends, a partition that the latest assignment
-//! leaves out is not idle either.
+//! A partition becomes idle when its owner revokes it, loses it or terminates. The partition stays idle until the next owner, which
+//! may be the same consumer, has a position. A partition is not idle before its first assignment. At the end of the run, partitions
+//! that the latest assignment omits are not counted as idle.
 //!
-//! The consumers' events decide, as a user would see it: a partition is idle from the death of its owner on, not only from when the
-//! coordinator removes the member; and a paused consumer that does not know of a rebalance still has its partitions.
+//! The measurement uses consumer events, so it reflects what a user would see. A partition becomes idle as soon as its owner
+//! crashes, even before the coordinator removes the member. A paused consumer that has not noticed a rebalance still owns its
+//! partitions.
 //!
-//! The kind of rebalancing (eager, cooperative, KIP-848) follows from the group's protocol and the assignor of its last assignment.
+//! The group's protocol and the assignor of its latest assignment determine the rebalance type: eager, cooperative or KIP-848.
 //!
-//! Invariant: the counts have every idle time of a group that has ended, once.
-//!
-//! Called by: `Checks`, after `ObservedGroups` has applied an event.
+//! Invariant: the counters include each completed idle period exactly once.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -22,19 +21,19 @@ use tribunal_model::event::{AssignmentFacts, GroupId, GroupKind};
 use tribunal_model::ids::{ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The kind of rebalancing.
+/// The type of rebalancing that a group uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rebalancing {
-    /// Classic: every member revokes all its partitions first.
+    /// The classic protocol, in which every member revokes all of its partitions before a rebalance.
     Eager,
-    /// Classic: members revoke only partitions that get another owner (KIP-429).
+    /// The classic protocol with cooperative rebalancing, in which members revoke only the partitions that move (KIP-429).
     Cooperative,
-    /// The consumer protocol: each member reconciles with the coordinator alone (KIP-848).
+    /// The consumer protocol, in which each member reconciles its assignment with the coordinator independently (KIP-848).
     Consumer,
 }
 
 impl Rebalancing {
-    /// Its name in text and `--json`.
+    /// Returns the name used in text and `--json` output.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -45,25 +44,25 @@ impl Rebalancing {
     }
 }
 
-/// The idle times of one group and one kind of rebalancing.
+/// The partition idle time of one group under one type of rebalancing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct IdleTime {
     pub group: GroupId,
     pub rebalancing: Rebalancing,
-    /// How often a partition was idle.
+    /// The number of idle periods.
     pub gaps: u64,
-    /// The sum over all partitions.
+    /// The idle time summed over all partitions.
     pub total: Duration,
-    /// The longest single time.
+    /// The longest single idle period.
     pub longest: Duration,
 }
 
-/// The partitions that are idle now, and the idle times that have ended.
+/// The currently idle partitions and the totals of completed idle periods.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct IdleTimes {
     open: SortedMap<(GroupId, TopicPartition), Instant>,
     over: SortedMap<(GroupId, Rebalancing), (u64, Duration, Duration)>,
-    /// The groups whose last assignment is of the cooperative assignor.
+    /// The groups whose latest assignment came from the cooperative assignor.
     cooperative: SortedSet<GroupId>,
 }
 
@@ -76,7 +75,7 @@ impl IdleTimes {
         }
     }
 
-    /// These partitions have lost an owner. Another consumer that still has one keeps it from being idle.
+    /// Starts an idle period for each partition that lost its owner, unless another consumer still owns the partition.
     pub(in super::super) fn begin(&mut self, at: Instant, groups: &ObservedGroups, group: &GroupId, partitions: &[TopicPartition]) {
         for partition in partitions {
             let mut others = groups.consumers_of(group);
@@ -86,7 +85,7 @@ impl IdleTimes {
         }
     }
 
-    /// A consumer has a position in a partition: if it is the owner, the partition is no longer idle.
+    /// Ends a partition's idle period if the consumer that just obtained a position owns the partition.
     pub(in super::super) fn end(
         &mut self,
         at: Instant,
@@ -104,7 +103,7 @@ impl IdleTimes {
         }
     }
 
-    /// The run ends: partitions that are idle and assigned were so until now.
+    /// Closes the idle periods of all assigned partitions at the end of the run.
     pub(in super::super) fn finish(&mut self, at: Instant, groups: &ObservedGroups, counts: &mut Counts) {
         for ((group, partition), since) in std::mem::take(&mut self.open) {
             if groups.group(&group).is_some_and(|known| known.plans(partition)) {
@@ -113,7 +112,7 @@ impl IdleTimes {
         }
     }
 
-    /// Every group with an idle partition, in the order of their ids.
+    /// Returns the idle times of every group that had an idle partition, ordered by group ID.
     pub(in super::super) fn of_groups(&self) -> Vec<IdleTime> {
         let line = |((group, rebalancing), (gaps, total, longest)): (&(GroupId, Rebalancing), &(u64, Duration, Duration))| {
             IdleTime { group: group.clone(), rebalancing: *rebalancing, gaps: *gaps, total: *total, longest: *longest }

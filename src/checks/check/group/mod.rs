@@ -1,18 +1,17 @@
-//! The checks about groups, and the state that they share.
+//! The consumer group checks and their shared state.
 //!
-//! * [`one_owner_per_partition`]: two live members never process one partition at once.
-//! * [`no_stale_commit`]: only a partition's current owner moves its group's offset.
-//! * [`processed`]: no record is left out, or processed twice, as the applications promise.
-//! * [`settled`]: what `converges` requires of groups; [`rest`]: that they stay so.
-//! * [`idle_time`]: how long partitions had no owner; a measure, not a check.
+//! The checks track two views of each group. In the *coordinator's* view, the coordinator decides which consumers are members and
+//! which partitions they own. In a *consumer's* view, the consumer owns every partition that it was assigned and has not revoked.
+//! The views can differ, because a removed consumer keeps running until it learns of its removal. Such a consumer is not a member,
+//! so the checks evaluate only its effects, such as an accepted commit or a record that is processed twice.
 //!
-//! There are two views of a group: the *coordinator* decides who is a member and who owns what; a *consumer* has the partitions
-//! that it was assigned and has not revoked. They may differ: a consumer that was removed goes on until it knows. It is not a
-//! member then, and is judged by its effects (a commit that is not refused, a record processed twice).
+//! * [`one_owner_per_partition`] checks that two live members never process the same partition at the same time.
+//! * [`no_stale_commit`] checks that only a partition's current owner commits offsets for that partition.
+//! * [`processed`] checks at-least-once and at-most-once processing.
+//! * [`settled`] checks that groups converge, and [`rest`] checks that they then remain stable.
+//! * [`idle_time`] measures how long partitions had no owner and is not a check.
 //!
-//! Invariant: an event costs work for the partitions that it names.
-//!
-//! Called by: `Checks`.
+//! Invariant: the cost of an event is proportional to the number of partitions that it mentions.
 
 pub(super) mod fetched_offset;
 pub(super) mod idle_time;
@@ -29,49 +28,49 @@ use crate::trace::view::GroupView;
 use tribunal_model::event::{Event, GroupFact, GroupId, GroupKind, GroupState, MemberId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, Step, TopicPartition};
 
-/// Every group, and every consumer that is or was in one.
+/// All groups, and all consumers that are or were group members.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ObservedGroups {
     groups: SortedMap<GroupId, ObservedGroup>,
     consumers: SortedMap<ProcessId, ObservedConsumer>,
-    /// The coordinator of each partition of the offsets topic, with its epoch. An earlier one may go on for a while; its facts are
-    /// ignored.
+    /// The leader epoch and coordinator of each `__consumer_offsets` partition. A former coordinator may keep running for a while,
+    /// and its events are ignored.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
-    /// The members that ever had a static name.
+    /// The members that have ever had a `group.instance.id`.
     statics: SortedSet<MemberId>,
-    /// The number of partitions of that topic.
+    /// The number of partitions in `__consumer_offsets`.
     offsets_partitions: u32,
 }
 
-/// A group as its coordinator sees it: the view that the screen shows, and what only checks ask of it.
+/// The coordinator's view of a group. This type extends the view that the terminal UI shows with data that only the checks need.
 #[derive(Clone, Debug)]
 pub(super) struct ObservedGroup {
     view: GroupView,
     /// The generation or epoch of the latest assignment.
     planned: i32,
-    /// The view's members by the partitions of the latest assignment.
+    /// The owner of each partition in the latest assignment.
     plan: SortedMap<TopicPartition, MemberId>,
-    /// The view's members by the partitions that they have reached (KIP-848).
+    /// The member that has reconciled each partition (KIP-848).
     reached: SortedMap<TopicPartition, MemberId>,
-    /// Since the latest assignment a static member has come back, and the group stayed Stable.
+    /// Whether a static member has rejoined since the latest assignment while the group remained Stable.
     is_static_back: bool,
-    /// When any of this last changed.
+    /// The step at which the group's membership or assignment last changed.
     pub(super) changed_at: Step,
 }
 
-/// A consumer as it sees itself.
+/// A consumer's own view of its group membership.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ObservedConsumer {
-    /// The group that it is or was in.
+    /// The consumer's current or most recent group.
     pub(super) group: GroupId,
-    /// Its member id.
+    /// The consumer's member ID.
     pub(super) member: MemberId,
-    /// Its generation or member epoch.
+    /// The consumer's generation or member epoch.
     epoch: i32,
-    /// Its application does not poll.
+    /// Whether the application has stopped polling.
     is_silent: bool,
     pub(super) topics: Arc<Vec<String>>,
-    /// The partitions that it was assigned and has not revoked.
+    /// The partitions that the consumer was assigned and has not revoked.
     pub(super) owned: SortedSet<TopicPartition>,
 }
 
@@ -93,27 +92,29 @@ impl ObservedGroup {
         self.view.member(member).is_some()
     }
 
-    /// Whether a classic group has an assignment of a later generation. With KIP-848 each member has an epoch of its own.
+    /// Returns whether a classic group has an assignment from a generation after `generation`. Under KIP-848, each member has its
+    /// own epoch instead.
     pub(super) fn is_former_generation(&self, generation: i32) -> bool {
         self.kind() == GroupKind::Classic && (0..self.planned).contains(&generation)
     }
 
-    /// Whether the latest assignment has an owner for a partition.
+    /// Returns whether the latest assignment gives the partition an owner.
     pub(super) fn plans(&self, partition: TopicPartition) -> bool {
         self.plan.contains_key(&partition)
     }
 
-    /// Whether a partition was taken from its owner by the first half of a cooperative assignment, and the second half never came: a
-    /// static member that returns to a Stable group gets its last assignment, without a rebalance.
+    /// Returns whether the first cooperative rebalance revoked the partition and the second rebalance never happened. This occurs
+    /// when a static member rejoins a Stable group, because the member receives its previous assignment without a rebalance.
     pub(super) fn is_half_assigned(&self, partition: TopicPartition) -> bool {
         self.kind() == GroupKind::Classic && self.is_static_back && !self.plans(partition)
     }
 
-    /// The owner of a partition as the coordinator sees it: by the assignment, or by what the members have reached.
+    /// Returns the partition's owner in the coordinator's view. Classic groups use the latest assignment, and KIP-848 groups use
+    /// the reconciled assignments.
     pub(super) fn owner(&self, partition: TopicPartition) -> Option<&MemberId> {
         match self.kind() {
-            // A classic assignment takes effect as a whole. With KIP-848 it is a target, and a partition changes hands when its old
-            // owner has revoked it.
+            // A classic assignment takes effect all at once. Under KIP-848, the assignment is a target, and a partition moves only
+            // after its old owner has revoked it.
             GroupKind::Classic => self.plan.get(&partition),
             GroupKind::Consumer => self.reached.get(&partition),
         }
@@ -139,7 +140,7 @@ impl ObservedGroup {
         self.changed_at = event.step;
     }
 
-    /// Looks the partitions of the members that have changed up in the view again.
+    /// Rebuilds the partition-to-owner maps for the members that have changed.
     fn index(&mut self, has_changed: impl Fn(&MemberId) -> bool) {
         self.plan.retain(|_, owner| !has_changed(owner));
         self.reached.retain(|_, owner| !has_changed(owner));
@@ -160,34 +161,35 @@ impl ObservedGroups {
         self.groups.iter()
     }
 
-    /// A consumer, if it was ever in a group.
+    /// Returns the consumer, or `None` if it never belonged to a group.
     pub(super) fn consumer(&self, process: ProcessId) -> Option<&ObservedConsumer> {
         self.consumers.get(&process)
     }
 
-    /// The live consumers that are or were in this group.
+    /// Returns the live consumers that are or were in this group.
     pub(super) fn consumers_of(&self, group: &GroupId) -> impl Iterator<Item = (ProcessId, &ObservedConsumer)> {
         self.consumers.iter().filter(move |(_, consumer)| consumer.group == *group).map(|(process, consumer)| (*process, consumer))
     }
 
-    /// A broker coordinates the groups of a partition from now on, one of so many. The groups that it found follow.
+    /// Records that a broker has become the coordinator for one of the `partitions` offsets partitions. Later events report the
+    /// groups that the broker loaded.
     pub(super) fn load(&mut self, process: ProcessId, partition: PartitionIndex, epoch: LeaderEpoch, partitions: u32) {
         self.offsets_partitions = partitions;
         if self.coordinators.get(&partition).is_none_or(|(newest, _)| *newest <= epoch) {
             self.coordinators.insert(partition, (epoch, process));
-            // The new coordinator knows only what it reads from the log: a classic member that joined after the last assignment is
-            // not in it.
+            // The new coordinator knows only what it reads from the log. The log does not include a classic member that joined
+            // after the last assignment.
             self.groups.retain(|group, _| offsets_partition(group, partitions) != partition);
         }
     }
 
-    /// Whether this broker is the group's latest coordinator.
+    /// Returns whether this broker is the group's latest coordinator.
     pub(super) fn is_coordinator(&self, process: ProcessId, group: &GroupId) -> bool {
         let newest = self.coordinators.get(&offsets_partition(group, self.offsets_partitions));
         newest.is_none_or(|(_, coordinator)| *coordinator == process)
     }
 
-    /// Applies a fact of a coordinator, which is that of `event`.
+    /// Applies a coordinator event. `fact` is the payload of `event`.
     pub(super) fn apply(&mut self, event: &Event, fact: &GroupFact) {
         let Some(group) = fact.group().filter(|group| self.is_coordinator(event.process, group)) else { return };
         match fact {
@@ -205,7 +207,8 @@ impl ObservedGroups {
             | GroupFact::MemberReconciled { .. }
             | GroupFact::GroupProtocolChanged { .. }
             | GroupFact::GroupLoaded { .. } => {}
-            // Offsets and refusals make no group: a consumer may commit without ever having members.
+            // Offset commits and rejected requests do not create a group here, because a consumer can commit without being a
+            // member.
             _ => return,
         }
         self.groups.entry(group.clone()).or_insert_with(|| ObservedGroup::new(group)).apply(event, fact);
@@ -216,7 +219,7 @@ impl ObservedGroups {
         (consumer.group, consumer.topics) = (group.clone(), Arc::clone(topics));
     }
 
-    /// A consumer joined its group with this id, in this generation or epoch.
+    /// Records that a consumer joined its group with the given member ID and generation or epoch.
     pub(super) fn join(&mut self, process: ProcessId, group: &GroupId, member: &MemberId, epoch: i32) {
         let consumer = self.consumers.entry(process).or_default();
         (consumer.group, consumer.member, consumer.epoch) = (group.clone(), member.clone(), epoch);
@@ -229,7 +232,7 @@ impl ObservedGroups {
         consumer.owned.extend(partitions.iter().copied());
     }
 
-    /// A consumer revoked partitions, or lost them.
+    /// Removes partitions that a consumer revoked or lost.
     pub(super) fn give_back(&mut self, process: ProcessId, partitions: &[TopicPartition]) {
         if let Some(consumer) = self.consumers.get_mut(&process) {
             partitions.iter().for_each(|partition| {
@@ -238,7 +241,7 @@ impl ObservedGroups {
         }
     }
 
-    /// A consumer left, or got an error that it does not retry.
+    /// Records that a consumer left its group or received a non-retriable error.
     pub(super) fn leave(&mut self, process: ProcessId) {
         if let Some(consumer) = self.consumers.get_mut(&process) {
             consumer.topics = Arc::default();
@@ -246,7 +249,7 @@ impl ObservedGroups {
         }
     }
 
-    /// A consumer left because its application does not poll: it has no member id until it joins again.
+    /// Records that a consumer left because its application stopped polling. The consumer has no member ID until it rejoins.
     pub(super) fn go_silent(&mut self, process: ProcessId) {
         if let Some(consumer) = self.consumers.get_mut(&process) {
             consumer.member = MemberId::default();
@@ -254,23 +257,23 @@ impl ObservedGroups {
         }
     }
 
-    /// A process died. Returns the consumer, if it was ever in a group.
+    /// Removes a terminated process. Returns its consumer state if the process ever belonged to a group.
     pub(super) fn end(&mut self, process: ProcessId) -> Option<ObservedConsumer> {
         self.consumers.remove(&process)
     }
 
-    /// Whether a consumer is a member of this group for the coordinator, with its present id.
+    /// Returns whether the coordinator lists the consumer's current member ID in this group.
     pub(super) fn is_member(&self, process: ProcessId, group: &GroupId) -> bool {
         let consumer = self.consumers.get(&process).filter(|consumer| consumer.group == *group);
         consumer.zip(self.groups.get(group)).is_some_and(|(consumer, known)| known.has_member(&consumer.member))
     }
 
-    /// Whether a live consumer has this member id.
+    /// Returns whether a live consumer has this member ID.
     pub(super) fn is_live(&self, group: &GroupId, member: &MemberId) -> bool {
         self.consumers_of(group).any(|(_, consumer)| consumer.member == *member)
     }
 
-    /// A subscribed consumer whose application polls and that is not a member for the coordinator.
+    /// Returns a subscribed consumer that is polling but that the coordinator does not list as a member.
     pub(super) fn outsider(&self, group: &GroupId) -> Option<ProcessId> {
         let known = self.groups.get(group)?;
         let is_out =
@@ -278,7 +281,7 @@ impl ObservedGroups {
         self.consumers_of(group).find(|(_, consumer)| is_out(consumer)).map(|(process, _)| process)
     }
 
-    /// Another live consumer of the same group that is still a member for the coordinator and has this partition.
+    /// Returns another live consumer that owns this partition and that the coordinator still lists as a member of the group.
     pub(super) fn rival(&self, process: ProcessId, group: &GroupId, partition: TopicPartition) -> Option<ProcessId> {
         let known = self.groups.get(group)?;
         let is_member = |other: &ObservedConsumer| known.has_member(&other.member) && !self.has_missed_a_round(known, other);
@@ -286,8 +289,8 @@ impl ObservedGroups {
         others.find(|(_, other)| other.owned.contains(&partition) && is_member(other)).map(|(other, _)| other)
     }
 
-    /// Whether a static classic member keeps its membership though it missed the last rebalance (KIP-345): its partitions of the
-    /// one before may have other owners now.
+    /// Returns whether a static member of a classic group kept its membership although it missed the last rebalance (KIP-345). The
+    /// member's previous partitions may now have other owners.
     fn has_missed_a_round(&self, group: &ObservedGroup, consumer: &ObservedConsumer) -> bool {
         group.kind() == GroupKind::Classic && consumer.epoch < group.planned && self.statics.contains(&consumer.member)
     }

@@ -1,12 +1,13 @@
-//! `no-stale-commit`: only a partition's current owner moves its group's committed offset (an owner may rewind).
+//! `no-stale-commit`: only a partition's current owner changes the group's committed offset for that partition.
 //!
-//! Promises: an offset is committed only for a member, as the coordinator sees it, and not for a partition of another member. A
-//! consumer without membership may commit only while the partition has no owner. A member of a classic group commits in the
+//! The coordinator must accept a commit only from a current member, and not for a partition that another member owns. The owner may
+//! rewind the offset. A non-member may commit only while the partition has no owner. A member of a classic group must commit in the
 //! generation of the latest assignment.
 //!
-//! A commit is judged by the state of the group when its coordinator accepted it; its event comes when it is committed.
+//! The `OffsetCommitted` event is emitted after the commit has been replicated, but the check uses the group state from when the
+//! coordinator accepted the commit.
 //!
-//! Violated: at such an `OffsetCommitted`. Not exercised: nothing was committed.
+//! The check fails at an `OffsetCommitted` event that breaks these rules. The check is not exercised if no offset was committed.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
@@ -22,28 +23,29 @@ pub(in super::super) struct NoStaleCommit {
 impl NoStaleCommit {
     fn judge(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, fact: &GroupFact) {
         let GroupFact::OffsetCommitted { group, partition, offset, member, epoch, decided } = fact else { return };
-        // An earlier coordinator accepted it, as part of a transaction.
+        // A previous coordinator accepted this commit as part of a transaction.
         if *decided == Step::NONE {
             return;
         }
         self.finding.judge();
-        // The coordinator checks the member when it accepts the commit, and this event comes when the commit is replicated. If the
-        // group has changed in between, its present owners say nothing about that check.
+        // The coordinator validates the member when it accepts the commit, but this event is emitted after replication. If the
+        // group changed in between, the current owners do not show whether the validation was correct.
         let Some(known) = shared.groups.group(group).filter(|known| known.changed_at <= *decided) else { return };
         let what = ctx.names.partition(*partition);
         let detail = match known.owner(*partition) {
             Some(owner) if owner != member => {
-                let name = if member.is_empty() { "a consumer without membership" } else { member.as_str() };
-                format!("{name} committed {offset} of {what} for {group}, but {owner} owns the partition")
+                let name = if member.is_empty() { "a non-member consumer" } else { member.as_str() };
+                format!("{name} committed offset {offset} of {what} for group {group}, but {owner} owns the partition")
             }
             Some(_) | None if !member.is_empty() && !known.has_member(member) => {
-                format!("{member} committed {offset} of {what} for {group}, but is not a member")
+                format!("{member} committed offset {offset} of {what} for group {group}, although it is not a member")
             }
-            // Its partitions may have had another owner in between, who has committed more.
+            // Another member may have owned the partition in the meantime and committed a higher offset.
             Some(_) | None if !member.is_empty() && known.is_former_generation(*epoch) => {
-                format!("{member} committed {offset} of {what} for {group} in generation {epoch}, which is over")
+                format!("{member} committed offset {offset} of {what} for group {group} with stale generation {epoch}")
             }
-            // Without a member id: a tool, or a consumer that assigns partitions to itself. They commit while no member owns any.
+            // A commit without a member ID comes from a tool or from a consumer with manual assignment. Such clients may commit
+            // while no member owns the partition.
             Some(_) | None => return,
         };
         let fault = shared.owners_by_name(ctx.event.at, group, *partition);
@@ -54,7 +56,7 @@ impl NoStaleCommit {
 impl Check for NoStaleCommit {
     const CLAIM: Claim = Claim {
         name: "no-stale-commit",
-        sentence: "Only a partition's current owner moves its group's committed offset (an owner may rewind).",
+        sentence: "Only a partition's current owner changes the group's committed offset (the owner may rewind it).",
         needs: "offsets committed",
         unexercised: "no offset was committed",
         advisory: false,

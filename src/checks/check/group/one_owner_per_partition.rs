@@ -1,20 +1,22 @@
-//! `one-owner-per-partition`: two live members never process one partition at once.
+//! `one-owner-per-partition`: two live members never process the same partition at the same time.
 //!
-//! Promises: a consumer is assigned a partition only after every other member that had it revoked it, died, or was removed by the
-//! coordinator; and an application does not process records of a partition that it has revoked while another member has it.
+//! A partition may be assigned to a consumer only after every previous owner has revoked it, terminated or been removed by the
+//! coordinator. An application must not process records from a revoked partition while another member owns that partition.
 //!
-//! Violated: at the `PartitionsAssigned` of the second, or at a `RecordProcessed` of a member that does not own the partition while
-//! another does. These consumers are excused, whichever of the two they are:
+//! The check fails at the second owner's `PartitionsAssigned` event, or at a `RecordProcessed` event for a partition that another
+//! member owns. An overlap is allowed if either consumer is in one of these situations:
 //!
-//! * One that the coordinator has removed (its session or rebalance timed out, or another process took its static name): Kafka
-//!   cannot stop it. If it was unreachable, it may still take what an earlier assignment gave it.
-//! * One whose application does not poll for `max.poll.interval.ms`: it has left the group, and processes what it has polled until
-//!   its next poll. A static member keeps its membership meanwhile, but not its partitions in the next assignment.
-//! * A static classic member that missed a rebalance: the coordinator keeps it for its session timeout (KIP-345) and the leader
-//!   assigns partitions to it, but its old ones may have other owners. Its next heartbeat tells it, and its commits are refused
-//!   until then.
+//! * The coordinator has removed the consumer because its session or the rebalance timed out, or because another process took over
+//!   its `group.instance.id`. Kafka cannot stop such a consumer. If the consumer was unreachable, it may still apply an earlier
+//!   assignment.
+//! * The application has not polled within `max.poll.interval.ms`. The consumer has left the group, but the application keeps
+//!   processing the records from its last poll until it polls again. A static member keeps its membership during this time but
+//!   loses its partitions in the next assignment.
+//! * A static member of a classic group missed a rebalance. The coordinator keeps the member until its session times out (KIP-345)
+//!   and the group leader assigns partitions to it, but its old partitions may have new owners. The member finds out with its next
+//!   heartbeat, and its commits are rejected until then.
 //!
-//! Not exercised: no partition was assigned.
+//! The check is not exercised if no partition was assigned.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
@@ -30,7 +32,7 @@ pub(in super::super) struct OneOwnerPerPartition {
 impl OneOwnerPerPartition {
     fn judge_assigned(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, group: &GroupId, partitions: &[TopicPartition]) {
         let groups = &shared.groups;
-        // The coordinator has removed it, and cannot stop it from taking what an earlier assignment gave it.
+        // The coordinator has removed this consumer but cannot stop it from applying an earlier assignment.
         if !groups.is_member(ctx.event.process, group) {
             return;
         }
@@ -39,7 +41,7 @@ impl OneOwnerPerPartition {
             if let Some(rival) = groups.rival(ctx.event.process, group, *partition) {
                 let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(rival));
                 let what = ctx.names.partition(*partition);
-                let detail = format!("{name} was assigned {what} in {group}, but the member {other} still owns it");
+                let detail = format!("{name} was assigned {what} in group {group} while member {other} still owned that partition");
                 let fault = shared.owners_by_name(ctx.event.at, group, *partition);
                 self.finding.violate_unless(ctx, fault, Some(Place::new(*partition, Offset::ZERO)), detail);
             }
@@ -56,7 +58,7 @@ impl OneOwnerPerPartition {
         if let Some(rival) = groups.rival(ctx.event.process, &consumer.group, partition) {
             let (name, other) = (ctx.names.process(ctx.event.process), ctx.names.process(rival));
             let what = ctx.names.place(partition, offset);
-            let detail = format!("{name} processed {what} after it had revoked the partition, which {other} owns now");
+            let detail = format!("{name} processed {what} after revoking the partition, which {other} now owns");
             let fault = shared.owners_by_name(ctx.event.at, &consumer.group, partition);
             self.finding.violate_unless(ctx, fault, Some(place), detail);
         }
@@ -66,7 +68,7 @@ impl OneOwnerPerPartition {
 impl Check for OneOwnerPerPartition {
     const CLAIM: Claim = Claim {
         name: "one-owner-per-partition",
-        sentence: "Two live members never process one partition at once.",
+        sentence: "Two live members of a group never process the same partition at the same time.",
         needs: "partitions assigned to members",
         unexercised: "no partition was assigned to a member",
         advisory: false,
@@ -76,7 +78,7 @@ impl Check for OneOwnerPerPartition {
         matches!(fact, Fact::Client(ClientFact::PartitionsAssigned { .. } | ClientFact::RecordProcessed { .. }))
     }
 
-    /// It looks for an owner from before an assignment.
+    /// Runs before the assignment is applied, in order to find the previous owner.
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         match &ctx.event.fact {
             Fact::Client(ClientFact::PartitionsAssigned { group, partitions, .. }) => {

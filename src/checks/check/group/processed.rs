@@ -1,20 +1,23 @@
-//! `processed-at-least-once` and `processed-at-most-once`: no record is left out, or processed twice, as the applications of a
-//! group promise.
+//! `processed-at-least-once` and `processed-at-most-once`: a group skips no record, or processes no record twice.
 //!
-//! Promises, by the application's way to commit: every committed record from the group's first position in a partition on is
-//! processed by some member; or none is processed twice.
+//! An application's commit strategy determines which guarantee applies. At-least-once means that some member processes every
+//! committed record, starting at the group's first position in the partition. At-most-once means that the group never processes a
+//! record twice.
 //!
-//! At least once is violated at the `PositionSet` or `PollReturned` with which a member goes on beyond a readable record that was
-//! not processed and that no live member has polled: nothing brings the group back to it. Likewise when a live application has
-//! given a record up (`RecordGivenUp`) and its group has committed beyond it, whichever comes last (`CommitAnswered` is when the
-//! application can know). Until then the application's restart, or the partition's next owner, may still come back to it. A live
-//! application will process what it has polled, whichever member owns the partition. At most once is violated at the second
-//! `RecordProcessed`.
+//! `processed-at-least-once` fails at a `PositionSet` or `PollReturned` event if a member moves past a readable record that is
+//! unprocessed and that no live member has polled. The group will never return to such a record. A live application is assumed to
+//! process every record that it has polled, regardless of which member owns the partition.
 //!
-//! Records that an application skips by a seek of its own are not promised (a reset is not a seek), nor are records that retention
-//! or compaction deleted before they were read, nor truncated ones.
+//! `processed-at-least-once` also fails once a live application has abandoned a record (`RecordGivenUp`) and the group has
+//! committed past that record (`CommitAnswered`), in either order. Until both have happened, the restarted application or the
+//! partition's next owner may still process the record.
 //!
-//! Not exercised: nothing was processed in such a group.
+//! `processed-at-most-once` fails at the second `RecordProcessed` event for a record.
+//!
+//! The guarantees do not cover records that the application skips with an explicit seek, records that retention or compaction
+//! deleted before they were read, or truncated records. An offset reset does not count as a seek.
+//!
+//! Each check is not exercised if no group with the corresponding guarantee processed a record.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -27,21 +30,22 @@ use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, NetworkFact, PollFacts, PositionReason};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 
-/// The progress of a group in a partition. A consumer without a group is a group of its own.
+/// A group's progress in a partition. A standalone consumer is treated as a group with one member.
 #[derive(Clone, Debug, Default)]
 struct GroupProgress {
     processed: Ranges,
-    /// The offsets that `poll` returned and that are not processed yet, each with its consumer; `None` if that has crashed.
+    /// The offsets that were polled but not yet processed, each with its consumer. The consumer is `None` if it has crashed.
     unprocessed: SortedMap<Offset, Option<ProcessId>>,
-    /// Polled and given up, by a live consumer.
+    /// The offsets that a live consumer polled and then abandoned.
     given_up: SortedMap<Offset, ProcessId>,
     /// The committed offset.
     committed: Option<Offset>,
-    /// The highest position that any member has reached: all below it was polled or skipped, from the group's first position on.
+    /// The highest position that any member has reached. Every offset between the group's first position and this position was
+    /// polled or skipped.
     frontier: Option<Offset>,
 }
 
-/// The check that no record is left out.
+/// The check that no record is skipped.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ProcessedAtLeastOnce {
     progress: SortedMap<(usize, TopicPartition), GroupProgress>,
@@ -51,24 +55,25 @@ pub(in super::super) struct ProcessedAtLeastOnce {
 /// The check that no record is processed twice.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ProcessedAtMostOnce {
-    /// What each group with that promise has processed.
+    /// The offsets that each at-most-once group has processed.
     processed: SortedMap<(usize, TopicPartition), Ranges>,
     /// The latest offset that each group has committed.
     committed: SortedMap<(GroupId, TopicPartition), Offset>,
-    /// A message of a client had to wait for its retransmission, so a commit may arrive after later ones.
+    /// Whether a client's message was delayed by a retransmission, in which case a commit may arrive after later commits.
     may_be_late: bool,
     finding: Finding,
 }
 
-/// Whether a record is readable: committed, not below the log start, neither compacted away nor truncated.
+/// A predicate that returns whether a record is committed, at or above the log start offset, and neither compacted nor truncated.
 type IsReadable<'a> = &'a dyn Fn(Offset) -> bool;
 
 impl ProcessedAtLeastOnce {
-    /// After a `PositionSet` by a seek: the application does not want the records between.
+    /// Handles a seek, with which the application deliberately skips the records before the new position.
     fn seek(&mut self, reader: ProcessId, processing: &Processing, place: Place) {
         let Place { partition, offset: position } = place;
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        // Unpolled records before the new position are not wanted; those polled from it on will be polled again.
+        // Unpolled records before the new position are skipped on purpose. Polled records at or after the new position will be
+        // polled again.
         let is_left =
             |offset: &Offset, holder: Option<ProcessId>| if *offset < position { holder.is_some() } else { holder != Some(reader) };
         progress.unprocessed.retain(|offset, holder| is_left(offset, *holder));
@@ -76,8 +81,8 @@ impl ProcessedAtLeastOnce {
         progress.frontier = progress.frontier.max(Some(position));
     }
 
-    /// After any other `PositionSet` of a consumer with a promise, or at a poll: it continues here. `old_end`: it is a committed offset
-    /// in a topic that was made again, and the old one ended there.
+    /// Checks that a consumer skips no record when it continues at `place` after a poll or a position change other than a seek. If
+    /// the position is a committed offset in a recreated topic, `old_end` is the end offset of the deleted topic's partition.
     fn go_on(
         &mut self,
         ctx: CheckContext<'_>,
@@ -89,38 +94,42 @@ impl ProcessedAtLeastOnce {
         let Place { partition, offset: position } = place;
         let reader = Some(ctx.event.process);
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        // Records polled from here on will be polled again.
+        // Polled records at or after this position will be polled again.
         let again = progress.unprocessed.range(position..).filter(|(_, holder)| **holder == reader).map(|(offset, _)| *offset);
         for offset in again.collect::<Vec<_>>() {
             progress.unprocessed.remove(&offset);
         }
         let known = progress.frontier.replace(progress.frontier.map_or(position, |known| known.max(position)));
-        // A group may begin anywhere, but in a topic that was made again it does so by an offset of the old one.
+        // A group may normally start at any offset. In a recreated topic, however, the starting offset is left over from the
+        // deleted topic, so the check starts at offset 0.
         let Some(frontier) = known.or(old_end.map(|_| Offset::ZERO)) else { return };
         if !processing.at_least_once || self.finding.is_violated() {
             return;
         }
         let passed = (frontier.0..position.0).map(Offset).find(|offset| is_readable(*offset));
-        // Polled by a consumer that has died since. A live one will still process what it has polled.
+        // Look for a record that was polled by a consumer that has since terminated. A live consumer will still process its polled
+        // records.
         let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
         let given_up =
-            // Its own skipped records are judged when the group commits beyond them: until then a restart may come back to them.
+            // Records that this consumer abandoned are checked when the group commits past them, because a restart may return to
+            // them until then.
             progress.given_up.range(..position).find(|(offset, holder)| Some(**holder) != reader && is_readable(**offset));
         if let Some(offset) = passed.or(dropped.map(|(offset, _)| *offset)).or(given_up.map(|(offset, _)| *offset)) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, offset));
-            let detail = format!("{name} reads past {what}, which its group never processed");
+            let detail = format!("{name} read past {what}, which its group never processed");
             let fault = old_end.filter(|end| position <= *end).map(|_| KafkaFault::SkippedAtFirst);
             self.finding.violate_unless(ctx, fault, Some(Place { partition, offset }), detail);
         }
     }
 
-    /// After `PollReturned`.
+    /// Handles a `PollReturned` event.
     fn poll(&mut self, ctx: CheckContext<'_>, processing: &Processing, poll: &PollFacts, is_readable: IsReadable<'_>) {
         let Some(first) = poll.records.first() else { return };
         self.go_on(ctx, processing, Place::new(poll.partition, first.offset), is_readable, None);
         let progress = self.progress.entry((processing.group, poll.partition)).or_default();
         for record in &poll.records {
-            // After a rebalance a group reads again from its committed offset. What was processed before need not be again.
+            // After a rebalance, a group resumes from its committed offset. Records that were already processed do not have to be
+            // processed again.
             if !progress.processed.contains(record.offset) {
                 progress.given_up.remove(&record.offset);
                 progress.unprocessed.insert(record.offset, Some(ctx.event.process));
@@ -129,7 +138,7 @@ impl ProcessedAtLeastOnce {
         progress.frontier = progress.frontier.max(Some(poll.position));
     }
 
-    /// After `RecordProcessed`.
+    /// Handles a `RecordProcessed` event.
     fn process(&mut self, processing: &Processing, place: Place) {
         let Place { partition, offset } = place;
         let progress = self.progress.entry((processing.group, partition)).or_default();
@@ -141,7 +150,7 @@ impl ProcessedAtLeastOnce {
         progress.processed.insert(offset);
     }
 
-    /// After `RecordGivenUp`.
+    /// Handles a `RecordGivenUp` event.
     fn give_up(
         &mut self,
         ctx: CheckContext<'_>,
@@ -150,7 +159,7 @@ impl ProcessedAtLeastOnce {
         is_readable: IsReadable<'_>,
     ) {
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        // Another member may have polled it since.
+        // Another member may have polled the record in the meantime.
         let held = progress.unprocessed.get(&offset).copied().flatten();
         if held == Some(ctx.event.process) && !progress.processed.contains(offset) {
             progress.unprocessed.remove(&offset);
@@ -159,7 +168,7 @@ impl ProcessedAtLeastOnce {
         self.judge_given_up(ctx, processing, partition, is_readable);
     }
 
-    /// After a successful `CommitAnswered`: the group does not come back to records below.
+    /// Handles a successful `CommitAnswered` event. The group will not return to records below the committed offset.
     fn commit(&mut self, ctx: CheckContext<'_>, processing: &Processing, next: Place, is_readable: IsReadable<'_>) {
         let progress = self.progress.entry((processing.group, next.partition)).or_default();
         progress.committed = Some(next.offset);
@@ -179,12 +188,12 @@ impl ProcessedAtLeastOnce {
         };
         if let Some((offset, holder)) = progress.given_up.range(..committed).find(|(offset, _)| is_readable(**offset)) {
             let (name, what) = (ctx.names.process(*holder), ctx.names.place(partition, *offset));
-            let detail = format!("{name} skipped {what}, and its group has committed {committed}");
+            let detail = format!("{name} skipped {what}, and its group committed offset {committed}");
             self.finding.violate(ctx, Some(Place::new(partition, *offset)), detail);
         }
     }
 
-    /// A consumer died: no member has its polled or given-up records now.
+    /// Handles the termination of a consumer. No member holds the records that the consumer had polled or abandoned.
     fn end(&mut self, process: ProcessId) {
         for progress in self.progress.values_mut().filter(|progress| !progress.given_up.is_empty()) {
             let given_up = std::mem::take(&mut progress.given_up).into_iter();
@@ -196,7 +205,7 @@ impl ProcessedAtLeastOnce {
         unprocessed.filter(|holder| **holder == Some(process)).for_each(|holder| *holder = None);
     }
 
-    /// The partition's committed log was truncated here: what was processed from here on is gone.
+    /// Discards all progress at or after `from`, where the partition's committed log was truncated.
     fn truncate(&mut self, partition: TopicPartition, from: Offset) {
         let of_partition = self.progress.iter_mut().filter(|((_, other), _)| *other == partition);
         for (_, progress) in of_partition {
@@ -212,9 +221,9 @@ impl ProcessedAtLeastOnce {
 impl Check for ProcessedAtLeastOnce {
     const CLAIM: Claim = Claim {
         name: "processed-at-least-once",
-        sentence: "Every record is processed by each group that commits after its work.",
-        needs: "records processed where that is promised",
-        unexercised: "no record was processed where that is promised",
+        sentence: "A group that commits offsets after processing processes every record at least once.",
+        needs: "records processed by at-least-once consumers",
+        unexercised: "no at-least-once consumer processed a record",
         advisory: false,
     };
 
@@ -234,7 +243,7 @@ impl Check for ProcessedAtLeastOnce {
             ClientFact::PositionSet { partition, offset, why, .. } => {
                 let place = Place::new(*partition, *offset);
                 match why {
-                    // The application chose the position, and with it which records to leave out.
+                    // The application chose this position, so it skips records on purpose.
                     PositionReason::Seek | PositionReason::Beginning | PositionReason::End | PositionReason::Timestamp => {
                         self.seek(process, processing, place);
                     }
@@ -276,7 +285,7 @@ impl Check for ProcessedAtLeastOnce {
 }
 
 impl ProcessedAtMostOnce {
-    /// From this offset on, records may be processed again.
+    /// Allows the records at or after `from` to be processed again.
     fn forget(&mut self, partition: TopicPartition, from: Offset) {
         let of_partition = self.processed.iter_mut().filter(|((_, other), _)| *other == partition);
         of_partition.for_each(|(_, processed)| processed.cut(from));
@@ -286,9 +295,9 @@ impl ProcessedAtMostOnce {
 impl Check for ProcessedAtMostOnce {
     const CLAIM: Claim = Claim {
         name: "processed-at-most-once",
-        sentence: "No record is processed twice by a group.",
-        needs: "records processed where that is promised",
-        unexercised: "no record was processed where that is promised",
+        sentence: "A group with at-most-once semantics never processes a record twice.",
+        needs: "records processed by at-most-once consumers",
+        unexercised: "no at-most-once consumer processed a record",
         advisory: false,
     };
 
@@ -306,7 +315,8 @@ impl Check for ProcessedAtMostOnce {
             Fact::Network(_) => self.may_be_late |= matches!(ctx.event.process, ProcessId::Client(_)),
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 let before = self.committed.insert((group.clone(), *partition), *offset);
-                // A commit that its consumer has given up still counts when it arrives, and sets the group back. So it is in Kafka.
+                // As in Kafka, a commit that the consumer has timed out still takes effect when it arrives and rewinds the group's
+                // offset.
                 if self.may_be_late && before.is_some_and(|before| *offset < before) {
                     self.forget(*partition, *offset);
                 }
@@ -319,7 +329,7 @@ impl Check for ProcessedAtMostOnce {
         self.finding.judge();
         if !self.processed.entry((processing.group, *partition)).or_default().insert(*offset) {
             let what = ctx.names.place(*partition, *offset);
-            let detail = format!("{} processed {what}, which was processed before", ctx.names.process(ctx.event.process));
+            let detail = format!("{} processed {what}, which its group had already processed", ctx.names.process(ctx.event.process));
             self.finding.violate(ctx, Some(Place::new(*partition, *offset)), detail);
         }
     }
@@ -336,8 +346,8 @@ impl Check for ProcessedAtMostOnce {
     }
 }
 
-/// A run without groups promises both: there is nothing to judge.
+/// Returns whether any application provides the guarantee. In a run without groups, both guarantees apply trivially.
 fn promise(end: &RunEnd<'_>, is_promised: fn(&Processing) -> bool) -> ClaimPromise {
     let all = &end.promises.processing;
-    ClaimPromise::when(all.is_empty() || all.values().any(is_promised), "no application of this run has such a way to commit")
+    ClaimPromise::when(all.is_empty() || all.values().any(is_promised), "no application's commit strategy provides this guarantee")
 }

@@ -1,31 +1,31 @@
-//! What `converges` requires of groups that it found stable: no new assignment until the next disturbance. A group that rebalances
-//! again and again does not converge, however stable it is in between.
+//! Checks for `converges` that a stable group receives no new assignment until the next disruption. A group that keeps rebalancing
+//! has not converged, even if it is stable between rebalances.
 //!
-//! An assignment has a reason when a member was removed that no live consumer was: its session expired late, long after its process
-//! had died (a static one may be away for as long), or its application does not poll. A live consumer that was removed and rejoins
-//! is no reason. After a topic was made or deleted each group may have one more, however late: members that subscribe to a pattern
-//! notice it when their metadata are `metadata.max.age.ms` old.
+//! A new assignment is justified if the coordinator removed a member that no longer corresponds to a live consumer. This happens
+//! when a session expires long after the process terminated, which is common for static members, or when the application has
+//! stopped polling. Removing a live consumer that then rejoins does not justify a new assignment.
 //!
-//! Called by: `Checks`, `converges`.
+//! After a topic is created or deleted, each group may receive one more assignment at any later time. Members with a pattern
+//! subscription notice the change only when they refresh their metadata after `metadata.max.age.ms`.
 
 use tribunal_model::sorted::SortedSet;
 
 use super::ObservedGroups;
 use tribunal_model::event::{GroupFact, GroupId};
 
-/// Whether groups must keep their assignments, and which may still get another.
+/// Tracks whether groups must keep their assignments, and which groups may still receive a new assignment.
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct Rest {
     is_at_rest: bool,
     excused: SortedSet<GroupId>,
-    /// Whether a topic was made or deleted while there were groups.
+    /// Whether a topic was created or deleted while groups existed.
     have_topics_changed: bool,
-    /// The groups that had a new assignment at rest since then.
+    /// The groups that have used their one extra assignment since the last topic change.
     noticed: SortedSet<GroupId>,
 }
 
 impl Rest {
-    /// All groups were found stable.
+    /// Starts requiring unchanged assignments, after all groups were found to be stable.
     pub(in super::super) fn begin(&mut self) {
         self.is_at_rest = true;
         self.excused.clear();
@@ -35,18 +35,18 @@ impl Rest {
         self.is_at_rest
     }
 
-    /// A topic was made or deleted.
+    /// Records that a topic was created or deleted.
     pub(in super::super) fn change_topics(&mut self) {
         self.have_topics_changed = true;
         self.noticed.clear();
     }
 
-    /// The cluster was disturbed, or an admin changed something.
+    /// Stops requiring unchanged assignments, after a disruption or an admin operation.
     pub(in super::super) fn end(&mut self) {
         self.is_at_rest = false;
     }
 
-    /// Before a coordinator's fact is applied. Returns the group that has a new assignment without a reason.
+    /// Returns the group if `fact` gives it an unjustified new assignment. Call this method before the event is applied.
     pub(in super::super) fn judge<'a>(&mut self, groups: &ObservedGroups, fact: &'a GroupFact) -> Option<&'a GroupId> {
         if !self.is_at_rest {
             return None;

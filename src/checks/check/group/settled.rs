@@ -1,5 +1,7 @@
-//! What `converges` requires of groups: every group with a live consumer is Stable, each of them whose application polls is a
-//! member, and each partition of their topics has exactly one of them as its owner, which knows it.
+//! The conditions that `converges` requires of consumer groups.
+//!
+//! Every group with a live consumer must be Stable, and every consumer that is polling must be a member. Each partition of the
+//! subscribed topics must be owned by exactly one consumer that is aware of its assignment.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -9,7 +11,7 @@ use crate::trace::Names;
 use tribunal_model::event::{GroupId, GroupState};
 use tribunal_model::ids::{Offset, TopicPartition};
 
-/// The first violation, as text.
+/// Returns a description of the first group that has not converged.
 pub(in super::super) fn first_unsettled(
     groups: &ObservedGroups,
     partitions: &SortedSet<TopicPartition>,
@@ -17,12 +19,12 @@ pub(in super::super) fn first_unsettled(
 ) -> Option<(Option<Place>, String)> {
     groups.all().find_map(|(id, group)| {
         let wanted: SortedSet<&String> = groups.consumers_of(id).flat_map(|(_, consumer)| consumer.topics.iter()).collect();
-        // Nothing is required of a group without live consumers: its members stay until their sessions expire.
+        // A group without live consumers is exempt, because its members remain until their sessions expire.
         if wanted.is_empty() {
             return None;
         }
         let (partition, what) = group_unsettled(groups, id, group, &wanted, partitions, names)?;
-        Some((partition.map(|partition| Place::new(partition, Offset::ZERO)), format!("{id}: {what}")))
+        Some((partition.map(|partition| Place::new(partition, Offset::ZERO)), format!("group {id} did not converge: {what}")))
     })
 }
 
@@ -38,12 +40,12 @@ fn group_unsettled(
         return Some((None, format!("it has live consumers, but its state is {:?}", group.state())));
     }
     if let Some(outsider) = groups.outsider(id) {
-        return Some((None, format!("{} is up, but not a member", names.process(outsider))));
+        return Some((None, format!("{} is running but is not a member", names.process(outsider))));
     }
     let is_wanted = |partition: &&TopicPartition| wanted.contains(&names.topic(partition.topic).into_owned());
     partitions.iter().filter(is_wanted).find_map(|partition| {
         let has_owner = groups.consumers_of(id).any(|(_, consumer)| consumer.owned.contains(partition));
-        // Members know topics by their names, so one that reads on in a topic that was made again owns its partitions.
+        // Members identify topics by name, so a member that keeps reading a recreated topic owns the new partitions.
         let is_same = |owned: &TopicPartition| {
             let is_namesake = || names.topic(owned.topic) == names.topic(partition.topic);
             owned == partition || (!has_owner && owned.partition == partition.partition && is_namesake())
@@ -53,7 +55,7 @@ fn group_unsettled(
         let what = match owners.as_slice() {
             [] => format!("no member owns {}", names.partition(*partition)),
             [_] => return None,
-            many => format!("{} all own {}", many.join(" and "), names.partition(*partition)),
+            many => format!("{} own {} at the same time", many.join(" and "), names.partition(*partition)),
         };
         Some((Some(*partition), what))
     })

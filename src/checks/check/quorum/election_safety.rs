@@ -1,12 +1,12 @@
-//! `election-safety`: the metadata quorum has at most one leader in an epoch.
+//! `election-safety`: the metadata quorum has at most one leader per epoch.
 //!
-//! Promises: the leader of a quorum epoch is one server, for itself and for all followers. (Two servers may act as leaders at one
-//! time, in different epochs.)
+//! The leader and all followers must agree on which node leads an epoch. Two nodes may act as leaders at the same time if their
+//! epochs differ.
 //!
-//! Violated: at a `QuorumLeaderElected` or a `QuorumRoleChanged` with a second leader for an epoch. Companions:
-//! `metadata-log-matching`, when both wrote; `single-vote-per-epoch`, when a voter voted twice.
+//! The check fails at a `QuorumLeaderElected` or `QuorumRoleChanged` event that names a second leader for an epoch.
+//! `metadata-log-matching` also fails if both leaders wrote records, and `single-vote-per-epoch` also fails if a voter voted twice.
 //!
-//! Not exercised: the quorum had no leader.
+//! The check is not exercised if the quorum never had a leader.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -23,13 +23,13 @@ pub(in crate::check) struct ElectionSafety {
 }
 
 impl ElectionSafety {
-    /// After any fact that names the leader of a quorum epoch.
+    /// Checks an event that names the leader of a quorum epoch.
     fn judge(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch, leader: ProcessId) {
         let first = *self.leaders.entry(epoch).or_insert(leader);
         self.finding.judge();
         if first != leader {
             let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
-            let detail = format!("the metadata quorum has two leaders in {epoch}: {one} and {other}");
+            let detail = format!("the metadata quorum had two leaders in epoch {epoch}: {one} and {other}");
             self.finding.violate(ctx, None, detail);
         }
     }
@@ -38,9 +38,9 @@ impl ElectionSafety {
 impl Check for ElectionSafety {
     const CLAIM: Claim = Claim {
         name: "election-safety",
-        sentence: "The metadata quorum has at most one leader in an epoch.",
-        needs: "leaders of the quorum",
-        unexercised: "the quorum had no leader",
+        sentence: "The metadata quorum has at most one leader per epoch.",
+        needs: "quorum leader announcements",
+        unexercised: "the metadata quorum never had a leader",
         advisory: false,
     };
 

@@ -1,12 +1,13 @@
-//! `metadata-log-matching`: two copies of the metadata log that agree on an offset's epoch agree on everything below it.
+//! `metadata-log-matching`: if two replicas of the metadata log have the same epoch at an offset, they are identical up to that
+//! offset.
 //!
-//! Promises: as `log-matching`, for the copies of the metadata log on voters, observers and brokers. A copy that starts with a
-//! snapshot is compared from there on.
+//! This check applies `log-matching` to the metadata log on voters, observers and brokers. A log that starts with a snapshot is
+//! compared from the end of the snapshot.
 //!
-//! Violated: as `log-matching`, at an append to a copy of the metadata log or its recovery. Companions: `election-safety`,
-//! `single-vote-per-epoch`, when an epoch had two leaders.
+//! The check runs whenever a node appends to its metadata log or recovers it. If an epoch had two leaders, `election-safety` and
+//! `single-vote-per-epoch` may also fail.
 //!
-//! Not exercised: no server wrote at an offset that another has.
+//! The check is not exercised if no two nodes wrote the same offset.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::CheckContext;
@@ -20,9 +21,9 @@ pub(in crate::check) struct MetadataLogMatching(LogMatching);
 impl Check for MetadataLogMatching {
     const CLAIM: Claim = Claim {
         name: "metadata-log-matching",
-        sentence: "Two copies of the metadata log that agree on an offset's epoch agree on everything below it.",
-        needs: "batches of metadata written by a second server",
-        unexercised: "no second server wrote a batch of metadata",
+        sentence: "If two metadata logs have the same epoch at an offset, they are identical up to that offset.",
+        needs: "metadata batches written by a second node",
+        unexercised: "no metadata batch was written by a second node",
         advisory: false,
     };
 

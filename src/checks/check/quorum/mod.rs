@@ -1,4 +1,4 @@
-//! Whether the metadata quorum keeps its rules: votes, leaders, voters, its log.
+//! Checks for the metadata quorum's votes, leaders, voter changes and log.
 
 pub(super) mod election_safety;
 pub(super) mod metadata_log_matching;
@@ -10,7 +10,7 @@ pub(super) mod single_vote_per_epoch;
 use tribunal_model::event::{DiskFault, WorldFact};
 use tribunal_model::files::{FileName, FilePath, Folder};
 
-/// Whether a voter's disk may have another epoch or vote than was written: the voter cannot know.
+/// Returns whether a disk fault may have silently changed a voter's stored epoch or vote.
 pub(super) fn is_quorum_state_doubtful(fact: &WorldFact) -> bool {
     let is_doubtful = |fault: DiskFault| {
         matches!(fault, DiskFault::SyncLied | DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead)
@@ -22,7 +22,7 @@ pub(super) fn is_quorum_state_doubtful(fact: &WorldFact) -> bool {
     }
 }
 
-/// Whether this file has a voter's epoch and vote, or is the temporary one before it is renamed.
+/// Returns whether this file stores a voter's epoch and vote, including the temporary file that is written before the rename.
 fn is_quorum_state(file: FilePath) -> bool {
     let state = FilePath { name: FileName::QuorumState, ..file };
     matches!(file.folder, Folder::Root(_)) && (file == state || file == state.temporary())

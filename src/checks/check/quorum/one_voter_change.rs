@@ -1,14 +1,14 @@
-//! `one-voter-change`: the voters of the quorum change one at a time.
+//! `one-voter-change`: the quorum's voter set changes by one voter at a time.
 //!
-//! Promises: any majority of one committed voter set has a voter in common with any majority of the next, because they differ in at
-//! most one voter (KIP-853); and no leader writes a second change before the first is committed. A server with a new disk is
-//! another voter, so that replacing it takes two changes.
+//! Consecutive committed voter sets must differ by at most one voter, so that their majorities always overlap (KIP-853). A leader
+//! must not write a second change before the first change is committed. A node with a new disk counts as a different voter, so
+//! replacing a disk takes two changes.
 //!
-//! Violated: at a `MetadataCommitted` that commits a voter set which differs from the one before in more than one voter; or at a
-//! `VotersChanged` of a leader in its own epoch, while an earlier change in its log is not committed. Companions:
-//! `leader-completeness`, `committed-kept`, once two majorities had no voter in common.
+//! The check fails at a `MetadataCommitted` event that commits a voter set that differs from the previous set by more than one
+//! voter. The check also fails at a `VotersChanged` event that a leader writes in its own epoch while an earlier change in its log
+//! is uncommitted. Once two majorities are disjoint, `leader-completeness` and `committed-kept` may also fail.
 //!
-//! Not exercised: the voters never changed.
+//! The check is not exercised if the voter set never changed.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -21,7 +21,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct OneVoterChange {
-    /// The voter sets in each server's log, in the order of their offsets.
+    /// The voter sets in each node's log, in offset order.
     sets: SortedMap<ProcessId, Vec<Arc<VoterSetFacts>>>,
     committed: Option<Arc<VoterSetFacts>>,
     committed_end: Offset,
@@ -30,22 +30,23 @@ pub(in crate::check) struct OneVoterChange {
 }
 
 impl OneVoterChange {
-    /// After a server was elected leader of the quorum.
+    /// Records that a node was elected leader of the quorum.
     fn lead(&mut self, process: ProcessId, epoch: LeaderEpoch) {
         self.leader.insert(process, epoch);
     }
 
-    /// After `VotersChanged`.
+    /// Handles a `VotersChanged` event.
     fn adopt(&mut self, ctx: CheckContext<'_>, now: &Arc<VoterSetFacts>) {
         let process = ctx.event.process;
         if now.offset == Offset::ZERO {
             self.committed.get_or_insert_with(|| Arc::clone(now));
         }
         let sets = self.sets.entry(process).or_default();
-        // A server uses the latest set in its log, committed or not. When that is truncated, the one before is in force again.
+        // A node uses the latest voter set in its log, even if that set is uncommitted. If the set is truncated, the previous set
+        // applies again.
         while sets.pop_if(|known| known.offset >= now.offset).is_some() {}
         sets.push(Arc::clone(now));
-        // Only the leader writes changes. A follower copies them from its log, several at once if it was behind.
+        // Only the leader writes changes. A lagging follower may replicate several changes at once.
         if self.leader.get(&process) != Some(&now.epoch) || now.offset == Offset::ZERO {
             return;
         }
@@ -55,13 +56,14 @@ impl OneVoterChange {
         if let [first, .., second] = open.as_slice() {
             let name = ctx.names.process(process);
             let detail = format!(
-                "{name} changes the voters at offset {second} of the metadata log before its change at {first} is committed"
+                "{name} changed the voter set at offset {second} of the metadata log before the change at offset {first} was \
+                 committed"
             );
             self.finding.violate(ctx, None, detail);
         }
     }
 
-    /// After `MetadataCommitted`.
+    /// Handles a `MetadataCommitted` event.
     fn commit(&mut self, ctx: CheckContext<'_>, end: Offset) {
         let sets = self.sets.get(&ctx.event.process).map_or(&[][..], Vec::as_slice);
         let newly = sets.iter().filter(|set| set.offset >= self.committed_end && set.offset < end);
@@ -70,10 +72,10 @@ impl OneVoterChange {
             let Some(before) = before.filter(|before| before.offset < set.offset || before.epoch != set.epoch) else { continue };
             self.finding.judge();
             let changes = difference(&before.voters, &set.voters);
-            // Majorities of sets that differ in one voter have a member in common, which prevents two leaders (KIP-853).
+            // If two voter sets differ by one voter, their majorities overlap, which prevents two leaders (KIP-853).
             if changes > 1 {
                 let detail = format!(
-                    "the voters committed at offset {} of the metadata log differ from those before in {changes}",
+                    "the voter set committed at offset {} of the metadata log differs from the previous set by {changes} voters",
                     set.offset
                 );
                 self.finding.violate(ctx, None, detail);
@@ -86,9 +88,9 @@ impl OneVoterChange {
 impl Check for OneVoterChange {
     const CLAIM: Claim = Claim {
         name: "one-voter-change",
-        sentence: "The voters of the quorum change one at a time.",
-        needs: "changes of the voters",
-        unexercised: "the voters did not change",
+        sentence: "The quorum's voter set changes by one voter at a time.",
+        needs: "voter set changes",
+        unexercised: "the voter set never changed",
         advisory: false,
     };
 
@@ -110,7 +112,7 @@ impl Check for OneVoterChange {
     }
 }
 
-/// The number of voters that are in one set only.
+/// Returns the number of voters that are in only one of the two sets.
 fn difference(one: &[VoterKey], other: &[VoterKey]) -> usize {
     let only = |these: &[VoterKey], those: &[VoterKey]| these.iter().filter(|voter| !those.contains(voter)).count();
     only(one, other) + only(other, one)

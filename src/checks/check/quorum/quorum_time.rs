@@ -1,11 +1,9 @@
-//! How long the metadata quorum had no leader, or more than one; and how often its voters changed.
+//! Measures how long the metadata quorum had no leader or several leaders, and counts voter set changes.
 //!
-//! Two leaders at one time break nothing by themselves: they have different epochs, and only one can commit. KAFKA-15489 is about
-//! how long the old one keeps answering, so it is measured.
+//! Two simultaneous leaders are not a safety violation, because they have different epochs and only one of them can commit. The
+//! time is measured because KAFKA-15489 concerns how long an old leader keeps serving requests.
 //!
-//! Invariant: at any event, the counts have the time up to the last change of a leader.
-//!
-//! Called by: `Checks`, with the facts of the quorum and of processes.
+//! Invariant: at every event, the counters cover the time up to the latest leadership change.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -14,19 +12,19 @@ use tribunal_model::event::{QuorumRole, VoterSetFacts};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 use tribunal_model::time::Instant;
 
-/// The servers that act as leader, and since when.
+/// The nodes that currently act as the quorum leader, and the time of the latest leadership change.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuorumTime {
     leaders: SortedSet<ProcessId>,
     since: Instant,
-    /// How long the first election took. A cluster that starts is no outage.
+    /// The duration of the first election, in microseconds. Cluster startup does not count as an outage.
     pub(in crate::check) starting_us: u64,
     had_leader: bool,
     voter_sets: SortedSet<(Offset, LeaderEpoch)>,
 }
 
 impl QuorumTime {
-    /// A server has this role from here on.
+    /// Records a node's new role.
     pub(in crate::check) fn change_role(&mut self, at: Instant, process: ProcessId, role: QuorumRole, counts: &mut Counts) {
         if role == QuorumRole::Leader {
             self.begin(at, process, counts);
@@ -35,7 +33,7 @@ impl QuorumTime {
         }
     }
 
-    /// A server acts as leader from here on.
+    /// Records that a node has started acting as the leader.
     pub(in crate::check) fn begin(&mut self, at: Instant, process: ProcessId, counts: &mut Counts) {
         if !self.leaders.contains(&process) {
             self.count_until(at, counts);
@@ -44,7 +42,7 @@ impl QuorumTime {
         }
     }
 
-    /// A server no longer acts as leader, if it did: it has learned of another, or it died.
+    /// Records that a node is not acting as the leader, because it learned of another leader or terminated.
     pub(in crate::check) fn end(&mut self, at: Instant, process: ProcessId, counts: &mut Counts) {
         if self.leaders.contains(&process) {
             self.count_until(at, counts);
@@ -52,12 +50,12 @@ impl QuorumTime {
         }
     }
 
-    /// Whether any live server acts as leader.
+    /// Returns whether any live node acts as the leader.
     pub(in crate::check) fn is_led(&self) -> bool {
         !self.leaders.is_empty()
     }
 
-    /// Counts the time since the last change.
+    /// Adds the time since the latest leadership change to the counters.
     pub(in crate::check) fn count_until(&mut self, at: Instant, counts: &mut Counts) {
         let span = at.0.saturating_sub(self.since.0);
         match self.leaders.len() {
@@ -71,7 +69,7 @@ impl QuorumTime {
         self.since = at;
     }
 
-    /// A server uses this voter set. Each set counts once, at the first server that uses it.
+    /// Records that a node uses this voter set. Each set is counted once, when the first node uses it.
     pub(in crate::check) fn change_voters(&mut self, voters: &VoterSetFacts, counts: &mut Counts) {
         if voters.offset > Offset::ZERO && self.voter_sets.insert((voters.offset, voters.epoch)) {
             counts.voter_changes += 1;

@@ -1,18 +1,22 @@
-//! `replication-quorum-superset`: the leader's maximal ISR covers the controller's ISR and its eligible leaders.
+//! `replication-quorum-superset`: the leader's maximal ISR includes the controller's ISR and the eligible leader replicas.
 //!
-//! Promises: the leader of the current epoch waits for every replica that the controller may elect without data loss. The committed
-//! ISR grows only by what that leader proposed, and a proposal counts for it from the moment it is made; a change that the leader
-//! does not know yet can only be a shrinking. Eligible leader replicas outside the ISR (KIP-966) must be covered only while the
-//! high watermark moves: below `min.insync.replicas` it stands still, and they miss nothing.
+//! The leader of the current epoch must wait for every replica that the controller can elect without data loss. The committed ISR
+//! grows only through that leader's proposals, and the leader waits for a proposed member immediately. Any change that the leader
+//! has not seen yet can therefore only shrink the ISR. Eligible leader replicas outside the ISR (KIP-966) need to be included only
+//! while the high watermark advances. When the ISR is smaller than `min.insync.replicas`, the high watermark does not advance, so
+//! those replicas miss no committed records.
 //!
-//! Violated: at a `PartitionChanged` that adds a replica to the ISR which is not in the maximal ISR of its leader; at an
-//! `IsrAdopted` by which that leader leaves out a member, unless it has a later version than the controller; or at a
-//! `HighWatermarkAdvanced` that does not wait for an eligible leader replica. Companions: none at that event; `strong-isr` and
-//! `committed-kept` once the high watermark moves.
+//! The check fails in these cases:
 //!
-//! Not exercised: no leader of a current epoch.
+//! * A `PartitionChanged` event adds a replica to the ISR that is not in the leader's maximal ISR.
+//! * The leader drops an ISR member at an `IsrAdopted` event without having a newer partition epoch than the controller.
+//! * A `HighWatermarkAdvanced` event does not wait for an eligible leader replica.
 //!
-//! Source: ReplicationQuorumSupersetProperty of the TLA+ specifications of KRaft's replication and of KIP-966.
+//! No other check fails at the same event, but `strong-isr` and `committed-kept` may fail once the high watermark advances.
+//!
+//! The check is not exercised if no broker was the leader of a current epoch.
+//!
+//! This check implements ReplicationQuorumSupersetProperty from the TLA+ specifications of KRaft replication and KIP-966.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -34,7 +38,7 @@ impl ReplicationQuorumSuperset {
         let epoch = ledger.facts.as_ref().map(|facts| facts.epoch);
         let leads_now = ledger.copy(ctx.event.process).is_some_and(|copy| copy.leads.is_some() && copy.leads == epoch);
         if leads_now {
-            self.require(ctx, ledger, ledger.candidates(), "eligible to lead");
+            self.require(ctx, ledger, ledger.candidates(), "eligible for election");
         }
     }
 
@@ -45,12 +49,12 @@ impl ReplicationQuorumSuperset {
         }
         let Some(leader) = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch)) else { return };
         if leader.quorum.partition_epoch.is_some_and(|known| known > facts.partition_epoch) {
-            return; // The controller that committed a later version died before it emitted the fact.
+            return; // The controller that committed the newer version crashed before emitting its event.
         }
         self.0.judge();
         let Some(missing) = wanted.iter().find(|broker| !leader.quorum.maximal.contains(*broker)) else { return };
         let detail = format!(
-            "{}: {missing} is {role} (ISR {}, eligible {}), but {}, the leader in {}, waits for {} only",
+            "{}: {missing} is {role} (ISR {}, ELR {}), but leader {} in epoch {} waits only for {}",
             ctx.names.partition(ledger.partition),
             facts.isr,
             facts.elr,
@@ -65,9 +69,9 @@ impl ReplicationQuorumSuperset {
 impl Check for ReplicationQuorumSuperset {
     const CLAIM: Claim = Claim {
         name: "replication-quorum-superset",
-        sentence: "The leader's maximal ISR covers the controller's ISR and its eligible leaders.",
-        needs: "examinations of a leader's maximal ISR",
-        unexercised: "no leader's maximal ISR was examined",
+        sentence: "The leader's maximal ISR includes the controller's ISR and the eligible leader replicas.",
+        needs: "evaluations of a leader's maximal ISR",
+        unexercised: "no leader's maximal ISR was evaluated",
         advisory: false,
     };
 

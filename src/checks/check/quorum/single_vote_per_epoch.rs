@@ -1,13 +1,14 @@
-//! `single-vote-per-epoch`: a voter gives one vote per epoch, across restarts.
+//! `single-vote-per-epoch`: a voter votes for at most one candidate per epoch, even across restarts.
 //!
-//! Promises: a vote is on disk before it is sent, and the voter votes for no other candidate in that epoch. A voter is a server
-//! with its directory id (KIP-853): with a new disk it is another one, unless voters are known by number only (`voter-uuid = off`),
-//! where a replaced disk makes a server vote twice. A disk that lied about the quorum state file is excused.
+//! A voter must write its vote to disk before sending it, and must not vote for another candidate in the same epoch. A voter is
+//! identified by its node ID and directory ID (KIP-853), so a node with a new disk is a different voter. With `voter-uuid = off`,
+//! voters are identified by node ID alone, and replacing a disk can make a node vote twice. A voter is exempt if a disk fault
+//! silently corrupted its quorum state file.
 //!
-//! Violated: at a `VoteCast` for another candidate than the same voter voted for in that epoch. Companion: `election-safety`, when
-//! both won.
+//! The check fails at a `VoteCast` event for a second candidate in the same epoch. If both candidates win, `election-safety` also
+//! fails.
 //!
-//! Not exercised: no vote was given.
+//! The check is not exercised if no vote was cast.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -27,7 +28,7 @@ pub(in crate::check) struct SingleVotePerEpoch {
 }
 
 impl SingleVotePerEpoch {
-    /// After `VoteCast`.
+    /// Checks a `VoteCast` event.
     fn judge(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch, candidate: VoterKey) {
         let voter = ctx.event.process;
         self.finding.judge();
@@ -35,20 +36,20 @@ impl SingleVotePerEpoch {
         if first != candidate {
             let name = ctx.names.process(voter);
             let (one, other) = (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
-            let detail = format!("{name} voted for {one} and for {other} in {epoch} of the metadata quorum");
+            let detail = format!("{name} voted for both {one} and {other} in epoch {epoch} of the metadata quorum");
             self.finding.violate(ctx, None, detail);
         }
     }
 
-    /// A server's disk was replaced.
+    /// Handles the replacement of a node's disk.
     fn replace_disk(&mut self, process: ProcessId) {
-        // With directory ids the server is another voter then (KIP-853), and the old one's votes are not its own.
+        // With directory IDs (KIP-853), the node is now a different voter and does not inherit the old votes.
         if self.known_by_disk {
             self.forget_votes(process);
         }
     }
 
-    /// A server's disk lied about the quorum state: its earlier votes do not count.
+    /// Discards a node's earlier votes because its stored quorum state is no longer reliable.
     fn forget_votes(&mut self, process: ProcessId) {
         self.votes.retain(|(voter, _), _| *voter != process);
     }
@@ -57,7 +58,7 @@ impl SingleVotePerEpoch {
 impl Check for SingleVotePerEpoch {
     const CLAIM: Claim = Claim {
         name: "single-vote-per-epoch",
-        sentence: "A voter gives one vote per epoch, across restarts.",
+        sentence: "A voter votes for at most one candidate per epoch, even across restarts.",
         needs: "votes",
         unexercised: "no vote was cast",
         advisory: false,

@@ -1,13 +1,16 @@
-//! `epoch-cache`: the epoch cache matches the log.
+//! `epoch-cache`: a replica's leader epoch cache matches its log.
 //!
-//! Promises: a replica's leader epoch cache agrees with its records. Truncation relies on it alone (KIP-101, KIP-279). An epoch may
-//! start at the log end without a record yet. Offsets that the cleaner removed are not compared.
+//! Log truncation relies entirely on this cache (KIP-101, KIP-279). An epoch may start at the log end offset before it has any
+//! records. Offsets that the log cleaner removed are not compared.
 //!
-//! Violated: at an `EpochStarted` if the log has a record of another epoch there, or of this or a newer epoch before; at an append
-//! or a truncation before which the cache has another epoch for the log's last record; or at a `LogRecovered` whose cache has
-//! another epoch for one of its batches. Companions: none.
+//! The check fails in these cases:
 //!
-//! Not exercised: no epoch started.
+//! * At an `EpochStarted` event, the record at the start offset has a different epoch, or the preceding record has the same or a
+//!   newer epoch.
+//! * Before an append or a truncation, the cache has the wrong epoch for the last record in the log.
+//! * At a `LogRecovered` event, the cache has the wrong epoch for a batch.
+//!
+//! No other check detects these errors. The check is not exercised if no epoch started.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -27,15 +30,15 @@ impl EpochCache {
         self.0.judge();
         let epoch_at = |offset: Offset| ledger.entry(copy, offset).map(|entry| entry.epoch);
         let wrong_there = epoch_at(start).filter(|there| *there != epoch).map(|there| (start, there));
-        // The cleaner may have removed the records just before: the last one that is left decides.
+        // The log cleaner may have removed the immediately preceding records, so use the last record that remains.
         let last_held = copy.gaps.before(start).previous();
         let wrong_before = || last_held.and_then(|before| Some((before, epoch_at(before)?))).filter(|(_, before)| *before >= epoch);
         if let Some((offset, found)) = wrong_there.or_else(wrong_before) {
-            self.report(ctx, ledger, offset, &format!("has the start {start} for {epoch}, but offset {offset} is of {found}"));
+            self.report(ctx, ledger, offset, &format!("starts epoch {epoch} at offset {start}, but offset {offset} was written in epoch {found}"));
         }
     }
 
-    /// The replica appends or truncates: by now its cache must have the epoch of its last record.
+    /// Verifies before an append or a truncation that the cache has the epoch of the last record.
     fn judge_end(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         let Some(copy) = ledger.copy(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
         let Some(last) = copy.end().previous() else { return };
@@ -49,7 +52,7 @@ impl EpochCache {
         let Some(copy) = ledger.copy(ctx.event.process).filter(|_| !self.0.is_violated()) else { return };
         self.0.judge();
         let cached = |copy: &LogCopy, offset| copy.cache.epoch_at(offset).flatten();
-        // A segment may begin below the log start (DeleteRecords, KIP-107), for which the cache has no epochs.
+        // A segment may begin below the log start offset (DeleteRecords, KIP-107), and the cache has no epochs for those offsets.
         let kept = recovery.batches.iter().filter(|batch| batch.base >= recovery.start);
         let wrong = kept.map(|batch| (batch.base, batch.leader_epoch, cached(copy, batch.base)));
         if let Some((offset, epoch, cached)) = wrong.into_iter().find(|(_, epoch, cached)| *cached != Some(*epoch)) {
@@ -59,14 +62,14 @@ impl EpochCache {
 
     fn differs(offset: Offset, epoch: LeaderEpoch, cached: Option<LeaderEpoch>) -> String {
         match cached {
-            Some(cached) => format!("has {cached} for offset {offset}, which is of {epoch}"),
-            None => format!("has no epoch for offset {offset}, which is of {epoch}"),
+            Some(cached) => format!("has epoch {cached} for offset {offset}, which was written in epoch {epoch}"),
+            None => format!("has no epoch for offset {offset}, which was written in epoch {epoch}"),
         }
     }
 
     fn report(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, what: &str) {
         let name = ctx.names.process(ctx.event.process);
-        let detail = format!("{}: the epoch cache of {name} {what}", ctx.names.partition(ledger.partition));
+        let detail = format!("the leader epoch cache of {} on {name} {what}", ctx.names.partition(ledger.partition));
         self.0.violate(ctx, Some(ledger.place(offset)), detail);
     }
 }
@@ -74,7 +77,7 @@ impl EpochCache {
 impl Check for EpochCache {
     const CLAIM: Claim = Claim {
         name: "epoch-cache",
-        sentence: "The epoch cache matches the log.",
+        sentence: "A replica's leader epoch cache matches its log.",
         needs: "epochs started or recovered",
         unexercised: "no epoch was started or recovered",
         advisory: false,

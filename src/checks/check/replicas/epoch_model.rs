@@ -1,15 +1,15 @@
-//! A replica's leader epoch cache, rebuilt from the trace.
+//! A replica's leader epoch cache, reconstructed from the trace for the `epoch-cache` check.
 //!
-//! Invariant: epochs and start offsets both rise.
+//! [`crate::check::shared::log_copy`] truncates the cache together with the log.
 //!
-//! Called by: [`crate::check::shared::log_copy`], which truncates it with the log; read by `epoch-cache`.
+//! Invariant: both the epochs and their start offsets are strictly increasing.
 
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct EpochModel {
     entries: Vec<(LeaderEpoch, Offset)>,
-    /// The log started again without its epochs being reported.
+    /// Whether the log was reset and no epochs have been reported since.
     is_unknown: bool,
 }
 
@@ -18,15 +18,16 @@ impl EpochModel {
         Self { entries: Vec::new(), is_unknown: true }
     }
 
-    /// As recovered from disk.
+    /// Creates a cache from the entries that were recovered from disk.
     pub(in crate::check) fn read_back(epochs: &[(LeaderEpoch, Offset)]) -> Self {
         Self { entries: epochs.to_vec(), is_unknown: false }
     }
 
-    /// Adds an epoch, and removes the entries that contradict it.
+    /// Adds an epoch and removes any conflicting entries.
     pub(in crate::check) fn start(&mut self, epoch: LeaderEpoch, start: Offset) {
         self.is_unknown = false;
-        // As `LeaderEpochFileCache.assign` does: if entries did not rise, a follower would truncate at a wrong offset (KIP-101).
+        // This mirrors `LeaderEpochFileCache.assign`. If the entries were not increasing, a follower would truncate at the wrong
+        // offset (KIP-101).
         while self.entries.pop_if(|(known, from)| *known >= epoch || *from >= start).is_some() {}
         self.entries.push((epoch, start));
     }
@@ -36,7 +37,8 @@ impl EpochModel {
         while self.entries.pop_if(|(_, from)| *from >= to).is_some() {}
     }
 
-    /// The epoch of the record at `offset`; `None` when it is unknown.
+    /// Returns the cached epoch for `offset`. Returns `Some(None)` if the cache has no entry for the offset, and `None` if the
+    /// cache's contents are unknown.
     pub(in crate::check) fn epoch_at(&self, offset: Offset) -> Option<Option<LeaderEpoch>> {
         let after = self.entries.partition_point(|(_, from)| *from <= offset);
         let known = after.checked_sub(1).and_then(|index| self.entries.get(index)).map(|(epoch, _)| *epoch);

@@ -1,16 +1,20 @@
-//! `epochs-monotone`: epochs never go back.
+//! `epochs-monotone`: leader epochs and quorum epochs never decrease.
 //!
-//! Promises: a later version of a partition has no lower leader epoch, and each version has one content, whichever controller emits
-//! it (a topic that is created again has another id, so its partitions are others). No server goes back to an earlier quorum epoch
-//! while it runs, and no voter does so across restarts, as a vote is on disk before it is sent. A server is excused if its disk was
-//! replaced, or lied about the quorum state file. A leader counts no fetch that was sent in an earlier leader epoch (KIP-320).
+//! A newer version of a partition's metadata must not have a lower leader epoch. Each version must have the same content regardless
+//! of which controller reports it. A recreated topic has a new ID, so its partitions are tracked separately.
 //!
-//! Violated: at a `PartitionChanged` whose leader epoch is below that of an earlier version or above that of a later one, or which
-//! repeats a version with another content; at a `QuorumRoleChanged`, `VoteCast`, `QuorumLeaderElected` or `MetadataCommitted` with
-//! a lower quorum epoch than before on the same server; at a `FollowerProgressed` of a follower that has not heard of the
-//! leader's epoch. Companions: `single-leader-per-epoch`, `election-safety`.
+//! A running node must never return to an earlier quorum epoch. A voter must not do so even after a restart, because it writes its
+//! vote to disk before sending it. A node is exempt if its disk was replaced or its quorum state file was silently corrupted.
+//! Finally, a leader must not count a fetch that was sent in an earlier leader epoch (KIP-320).
 //!
-//! Not exercised: no version of a partition and no quorum epoch followed another.
+//! The check fails in these cases:
+//!
+//! * A `PartitionChanged` event has a leader epoch that is out of order, or repeats a version with different content.
+//! * A `QuorumRoleChanged`, `VoteCast`, `QuorumLeaderElected` or `MetadataCommitted` event lowers a node's quorum epoch.
+//! * A `FollowerProgressed` event counts a follower that has not learned the leader's epoch.
+//!
+//! `single-leader-per-epoch` or `election-safety` may fail at the same time. The check is not exercised if no partition version and
+//! no quorum epoch changed.
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -28,22 +32,22 @@ pub(in crate::check) struct EpochsMonotone {
     versions: SortedMap<TopicPartition, Vec<Arc<PartitionFacts>>>,
     quorum: SortedMap<ProcessId, LeaderEpoch>,
     voters: SortedSet<ProcessId>,
-    /// The newest leader epoch in which each broker has followed.
+    /// The newest leader epoch in which each broker was a follower of each partition.
     followed: SortedMap<(TopicPartition, ProcessId), LeaderEpoch>,
     finding: Finding,
 }
 
 impl EpochsMonotone {
-    /// After `PartitionChanged`, also when it is a repetition.
+    /// Checks a `PartitionChanged` event, even if the event repeats a known version.
     fn judge_partition(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, now: &Arc<PartitionFacts>) {
         let versions = self.versions.entry(partition).or_default();
         let index = match versions.binary_search_by_key(&now.partition_epoch, |known| known.partition_epoch) {
             Ok(index) => {
-                // A new controller emits what its predecessor may not have emitted. The version is in the metadata log, so its
-                // content is the same.
+                // A new controller re-emits changes that its predecessor may not have reported. The version comes from the metadata
+                // log, so the content must be the same.
                 if versions.get(index).is_some_and(|known| known != now) {
                     let detail =
-                        format!("{}: {} was committed with two contents", ctx.names.partition(partition), now.partition_epoch);
+                        format!("two different states of {} were committed with partition epoch {}", ctx.names.partition(partition), now.partition_epoch);
                     self.finding.violate(ctx, Some(Place::new(partition, Offset::ZERO)), detail);
                 }
                 return;
@@ -58,12 +62,12 @@ impl EpochsMonotone {
         }
         let gone_back = before.filter(|before| *before > now.epoch).map(|before| (before, now.epoch));
         if let Some((high, low)) = gone_back.or(after.filter(|after| *after < now.epoch).map(|after| (now.epoch, after))) {
-            let detail = format!("{}: the leader epoch goes back from {high} to {low}", ctx.names.partition(partition));
+            let detail = format!("the leader epoch of {} decreased from {high} to {low}", ctx.names.partition(partition));
             self.finding.violate(ctx, Some(Place::new(partition, Offset::ZERO)), detail);
         }
     }
 
-    /// After any fact with a server's quorum epoch.
+    /// Checks an event that contains a node's quorum epoch.
     fn judge_quorum(&mut self, ctx: CheckContext<'_>, epoch: LeaderEpoch) {
         let process = ctx.event.process;
         let known = self.quorum.entry(process).or_insert(epoch);
@@ -73,13 +77,13 @@ impl EpochsMonotone {
         self.finding.judge();
         if epoch < *known {
             let name = ctx.names.process(process);
-            let detail = format!("{name} goes back from {known} to {epoch} of the metadata quorum");
+            let detail = format!("the quorum epoch of {name} decreased from {known} to {epoch}");
             self.finding.violate(ctx, None, detail);
         }
         *known = epoch;
     }
 
-    /// A leader takes a fetch for an acknowledgement.
+    /// Checks a fetch that the leader counts as replication progress.
     fn judge_fetch(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, follower: ProcessId) {
         let Some(followed) = self.followed.get(&(partition, follower)).copied() else { return };
         let leader = shared.ledger.partition(partition).and_then(|ledger| ledger.copy(ctx.event.process));
@@ -89,24 +93,24 @@ impl EpochsMonotone {
             self.finding.violate(
                 ctx,
                 None,
-                format!("{what}: its leader of {epoch} counts a fetch that {name} sent in {followed} or before"),
+                format!("the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier"),
             );
         }
     }
 
-    /// The server is or was a voter.
+    /// Records that a node is or was a voter.
     fn note_voter(&mut self, voter: ProcessId) {
         self.voters.insert(voter);
     }
 
-    /// The process ended. Only voters must remember the epoch.
+    /// Handles the termination of a process. Only voters have to remember their epoch across restarts.
     fn end_life(&mut self, process: ProcessId) {
         if !self.voters.contains(&process) && !matches!(process, ProcessId::Controller(_)) {
             self.quorum.remove(&process);
         }
     }
 
-    /// The server's disk was replaced, or lied about the quorum state.
+    /// Discards a node's epoch because its disk was replaced or its quorum state file was silently corrupted.
     fn forget_disk(&mut self, process: ProcessId) {
         self.quorum.remove(&process);
     }
@@ -115,9 +119,9 @@ impl EpochsMonotone {
 impl Check for EpochsMonotone {
     const CLAIM: Claim = Claim {
         name: "epochs-monotone",
-        sentence: "Epochs never go back.",
-        needs: "epochs that followed another",
-        unexercised: "no epoch followed another",
+        sentence: "Leader epochs and quorum epochs never decrease.",
+        needs: "epoch changes",
+        unexercised: "no epoch changed",
         advisory: false,
     };
 
@@ -136,7 +140,7 @@ impl Check for EpochsMonotone {
         match &ctx.event.fact {
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => self.judge_partition(ctx, *partition, now),
             Fact::Replica(ReplicaFact::BecameFollower { partition, epoch, .. }) => {
-                // After a restart it goes through older metadata again, while a fetch of its last life may still arrive.
+                // A restarted broker replays older metadata, while a fetch from its previous incarnation may still be in flight.
                 let newest = self.followed.entry((*partition, process)).or_insert(*epoch);
                 *newest = (*epoch).max(*newest);
             }

@@ -1,14 +1,15 @@
-//! `fenced-not-in-isr`: a fenced or stale incarnation is in no ISR.
+//! `fenced-not-in-isr`: no ISR contains a fenced broker or a stale broker incarnation.
 //!
-//! Promises: the controller keeps no fenced broker in an ISR, and adds none that is shutting down (KIP-841) or that was proposed as
-//! an earlier incarnation (KIP-903). Without eligible leader replicas (`elr = off`) the last member stays: only it may lead when it
-//! is back.
+//! The controller must remove a fenced broker from every ISR. The controller must not add a broker that is shutting down (KIP-841)
+//! or that has restarted since the leader proposed it (KIP-903). Without eligible leader replicas (`elr = off`), the last ISR
+//! member stays in the ISR, because no other replica can safely become the leader.
 //!
-//! Violated: at a new `PartitionChanged` whose ISR has a fenced broker, or adds one that is shutting down or has registered again
-//! since it was proposed; or after a `BrokerFenced` or `BrokerRegistered`, at the first event of a later moment, if that broker is
-//! still in an ISR. Companion: `committed-kept`, if the broker lacks committed records.
+//! The check fails at a new `PartitionChanged` event whose ISR contains a fenced broker, or that adds a broker that is shutting
+//! down or has re-registered since the proposal. The check also fails if a broker is still in an ISR at the first event with a
+//! later time than its `BrokerFenced` or `BrokerRegistered` event. If the broker lacks committed records, `committed-kept` also
+//! fails.
 //!
-//! Not exercised: no broker was in an ISR.
+//! The check is not exercised if no broker was in an ISR.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -30,7 +31,7 @@ pub(in crate::check) struct FencedNotInIsr {
     brokers: SortedMap<BrokerId, ObservedRegistration>,
     fenced: BrokerSet,
     leaving: BrokerSet,
-    /// Brokers fenced at this moment: other facts of the same decision may follow.
+    /// The brokers that were fenced at the current instant. More events from the same controller decision may follow.
     just_fenced: Option<(Instant, BrokerSet)>,
     keeps_last_member: bool,
     finding: Finding,
@@ -45,11 +46,11 @@ struct ObservedRegistration {
 impl FencedNotInIsr {
     fn register(&mut self, event: &Event, broker: BrokerId, epoch: BrokerEpoch) {
         if self.brokers.get(&broker).is_some_and(|known| known.epoch >= epoch) {
-            return; // a repetition
+            return; // This registration was already reported.
         }
         self.brokers.insert(broker, ObservedRegistration { epoch, registered_at: event.step });
         self.leaving = self.leaving.without(broker);
-        // A registered broker is fenced until it has caught up with the metadata (KIP-631).
+        // A newly registered broker is fenced until it has caught up with the metadata log (KIP-631).
         self.fence(event, broker, epoch);
     }
 
@@ -61,13 +62,13 @@ impl FencedNotInIsr {
         }
     }
 
-    /// Examines every ISR for brokers fenced at an earlier moment.
+    /// Verifies that no ISR contains a broker that was fenced at an earlier instant.
     fn judge_fenced(&mut self, ctx: CheckContext<'_>, ledger: &Ledger) {
         let Some((_, brokers)) = self.just_fenced.take() else { return };
         if self.finding.is_violated() {
             return;
         }
-        // It may have been unfenced at the same moment.
+        // The broker may have been unfenced at the same instant.
         let fenced: BrokerSet = brokers.iter().filter(|broker| self.fenced.contains(*broker)).collect();
         self.finding.judge();
         for partition in ledger.data_partitions() {
@@ -81,7 +82,8 @@ impl FencedNotInIsr {
         let Some(now) = ledger.facts.clone().filter(|_| !self.finding.is_violated()) else { return };
         self.finding.judge();
         self.require_unfenced(ctx, ledger, &now, self.fenced);
-        // Within a leader epoch the ISR grows only by a proposal of the leader (KIP-497). A new epoch has the ISR of an election.
+        // Within a leader epoch, the ISR grows only through the leader's proposals (KIP-497). A new epoch gets its ISR from the
+        // election.
         let Some(before) = before.filter(|before| before.epoch == now.epoch) else { return };
         for joined in now.isr.iter().filter(|broker| !before.isr.contains(*broker)) {
             self.judge_joined(ctx, ledger, joined);
@@ -93,27 +95,28 @@ impl FencedNotInIsr {
     }
 
     fn require_unfenced(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, facts: &PartitionFacts, fenced: BrokerSet) {
-        // Without eligible leader replicas (KIP-966) the last member stays: no other replica has all committed records.
+        // Without eligible leader replicas (KIP-966), the last member stays in the ISR because no other replica has all committed
+        // records.
         if self.keeps_last_member && facts.isr.len() == 1 {
             return;
         }
         if let Some(broker) = fenced.iter().find(|broker| facts.isr.contains(*broker)) {
-            self.report(ctx, ledger, &format!("{broker} is fenced, but in the ISR {}", facts.isr));
+            self.report(ctx, ledger, &format!("{broker} is fenced but is still in the ISR {}", facts.isr));
         }
     }
 
     fn judge_joined(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, joined: BrokerId) {
         if self.leaving.contains(joined) {
-            self.report(ctx, ledger, &format!("{joined} is shutting down, but joins the ISR {}", ledger.isr()));
+            self.report(ctx, ledger, &format!("{joined} joined the ISR {} while it was shutting down", ledger.isr()));
         }
         let Some(facts) = &ledger.facts else { return };
         let leader = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch));
         let proposed_at = leader.and_then(|leader| leader.quorum.proposed).filter(|(isr, _)| isr.contains(joined));
         let (Some((_, proposed_at)), Some(registration)) = (proposed_at, self.brokers.get(&joined)) else { return };
-        // The new incarnation may have lost what the old one had fetched (KIP-903).
+        // The new incarnation may have lost records that the old incarnation had fetched (KIP-903).
         if registration.registered_at > proposed_at {
             let isr = ledger.isr();
-            let detail = format!("{joined} joins the ISR {isr}, for which its previous incarnation was proposed");
+            let detail = format!("{joined} joined the ISR {isr} based on a proposal for its previous incarnation");
             self.report(ctx, ledger, &detail);
         }
     }
@@ -127,7 +130,7 @@ impl FencedNotInIsr {
 impl Check for FencedNotInIsr {
     const CLAIM: Claim = Claim {
         name: "fenced-not-in-isr",
-        sentence: "A fenced or stale incarnation is in no ISR.",
+        sentence: "No ISR contains a fenced broker or a stale broker incarnation.",
         needs: "ISRs committed or brokers fenced",
         unexercised: "no ISR was committed and no broker was fenced",
         advisory: false,
@@ -137,7 +140,7 @@ impl Check for FencedNotInIsr {
         Self { keeps_last_member: !promises.variants.elr.is_on(), ..Self::default() }
     }
 
-    /// Any event may show that a moment is over.
+    /// Returns true for all events, because any event can show that simulated time has advanced.
     fn precedes(_fact: &Fact) -> bool {
         true
     }
@@ -164,7 +167,7 @@ impl Check for FencedNotInIsr {
             ControllerFact::BrokerShuttingDown { broker, epoch } if self.is_present(*broker, *epoch) => {
                 self.leaving = self.leaving.with(*broker);
             }
-            // Eligible leader replicas were enabled or disabled: older decisions are not judged.
+            // The eligible leader replicas feature was toggled, so decisions made under the old setting are not checked.
             ControllerFact::FeatureChanged { feature, level }
                 if feature.as_str() == ELR && shared.promises.variants.level(ELR) != Some(*level) =>
             {

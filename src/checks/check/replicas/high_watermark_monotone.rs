@@ -1,12 +1,13 @@
-//! `high-watermark-monotone`: a leader's high watermark never goes back within an epoch.
+//! `high-watermark-monotone`: a leader's high watermark never decreases within a leader epoch.
 //!
-//! Promises: what a consumer could read from a leader stays readable as long as it leads. A new leader may start lower: a follower
-//! learns the high watermark one fetch late (KIP-207 hides that from consumers).
+//! A record that consumers could read from a leader must stay readable while that broker remains the leader. A new leader may start
+//! with a lower high watermark, because followers learn the high watermark one fetch late. KIP-207 hides this decrease from
+//! consumers.
 //!
-//! Violated: at a `HighWatermarkAdvanced`, or a `BecameLeader` in an epoch that it led already, with a lower high watermark than
-//! that broker had in that epoch.
+//! The check fails at a `HighWatermarkAdvanced` or `BecameLeader` event that reports a lower high watermark than the same broker
+//! had earlier in the same epoch.
 //!
-//! Not exercised: no high watermark was advanced.
+//! The check is not exercised if no high watermark advanced.
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
@@ -27,7 +28,7 @@ impl HighWatermarkMonotone {
         if new < old {
             let name = ctx.names.process(process);
             let partition = ctx.names.partition(ledger.partition);
-            let detail = format!("{partition}: the high watermark of {name} went back from {old} to {new} within {epoch}");
+            let detail = format!("the high watermark of {partition} on {name} decreased from {old} to {new} within epoch {epoch}");
             self.0.violate(ctx, Some(ledger.place(new)), detail);
         }
     }
@@ -36,8 +37,8 @@ impl HighWatermarkMonotone {
 impl Check for HighWatermarkMonotone {
     const CLAIM: Claim = Claim {
         name: "high-watermark-monotone",
-        sentence: "A leader's high watermark never goes back within an epoch.",
-        needs: "advances of a high watermark",
+        sentence: "A leader's high watermark never decreases within a leader epoch.",
+        needs: "high watermark advances",
         unexercised: "no high watermark advanced",
         advisory: false,
     };

@@ -1,11 +1,11 @@
-//! `index-matches-scan`: an index finds what a scan finds.
+//! `index-matches-scan`: an index lookup finds the same batch as a scan of the segment.
 //!
-//! Promises: a lookup of an offset or a timestamp finds the same batch with a segment's sparse index as with a scan of the segment.
-//! A log compares the two when it closes a segment and after a recovery.
+//! The property applies to lookups by offset and by timestamp. A log compares its sparse index with a scan when it closes a segment
+//! and after recovery.
 //!
-//! Violated: at an `IndexProbed` with two different batches. Companions: none.
+//! The check fails at an `IndexProbed` event that reports two different batches. No other check detects this error.
 //!
-//! Not exercised: no lookup was compared.
+//! The check is not exercised if no lookup was compared.
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
@@ -22,13 +22,13 @@ impl IndexMatchesScan {
         if probe.indexed == probe.scanned {
             return;
         }
-        let batch = |found: Option<Offset>| found.map_or_else(|| "nothing".to_owned(), |base| format!("the batch at {base}"));
+        let batch = |found: Option<Offset>| found.map_or_else(|| "no batch".to_owned(), |base| format!("the batch at offset {base}"));
         let target = match probe.timestamp {
             Some(timestamp) => format!("timestamp {}", timestamp.0),
             None => format!("offset {}", probe.offset),
         };
         let detail = format!(
-            "{} on {}: for {target} the index of segment {} finds {}, but a scan finds {}",
+            "{} on {}: an index lookup of {target} in segment {} found {}, but a scan found {}",
             ctx.names.partition(probe.partition),
             ctx.names.process(ctx.event.process),
             probe.base,
@@ -42,9 +42,9 @@ impl IndexMatchesScan {
 impl Check for IndexMatchesScan {
     const CLAIM: Claim = Claim {
         name: "index-matches-scan",
-        sentence: "An index finds what a scan finds.",
-        needs: "lookups compared",
-        unexercised: "no lookup was compared",
+        sentence: "An index lookup finds the same batch as a scan of the segment.",
+        needs: "index lookups compared with a scan",
+        unexercised: "no index lookup was compared with a scan",
         advisory: false,
     };
 

@@ -1,13 +1,13 @@
-//! `log-matching`: two logs that agree on an offset's epoch agree on everything below it.
+//! `log-matching`: if two logs have the same epoch at an offset, they are identical up to that offset.
 //!
-//! Promises: an epoch has one leader and a leader writes an offset once, so (offset, epoch) identifies a record and all before it.
-//! `metadata-log-matching` claims the same for the metadata log.
+//! Each epoch has one leader, and a leader writes each offset once. An offset and an epoch therefore identify a record and all
+//! records before it. `metadata-log-matching` checks the same property for the metadata log.
 //!
-//! Violated: at `RecordsAppended`, `RecordsReplicated` or `LogRecovered` with a record whose epoch another replica has at the same
-//! offset, while the logs differ there or below; and where a batch leaves a hole or repeats an offset. Companions: `strong-isr` and
-//! `committed-kept`, when the difference is below the high watermark and in the ISR.
+//! The check fails at a `RecordsAppended`, `RecordsReplicated` or `LogRecovered` event if two replicas have the same epoch at an
+//! offset but differ at or below that offset. The check also fails if a batch leaves a gap or repeats an offset. If ISR members
+//! differ below the high watermark, `strong-isr` and `committed-kept` also fail.
 //!
-//! Not exercised: no replica wrote at an offset that another has.
+//! The check is not exercised if no two replicas wrote the same offset.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -21,7 +21,7 @@ use tribunal_model::ids::{Offset, ProcessId};
 pub(in crate::check) struct LogMatching(Finding);
 
 impl LogMatching {
-    /// A change of a log that this check is about.
+    /// Checks an append to a log or the recovery of a log.
     pub(in crate::check) fn judge_change(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
@@ -37,7 +37,7 @@ impl LogMatching {
         }
     }
 
-    /// After a replica wrote the offsets from `base` to the end of its log.
+    /// Compares a replica with the other replicas after it wrote the offsets from `base` to its log end offset.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, base: Offset) {
         if self.0.is_violated() {
             return;
@@ -49,23 +49,23 @@ impl LogMatching {
         }
     }
 
-    /// After an append that does not continue the log.
+    /// Reports an append that did not start at the log end offset.
     fn judge_misfit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, misfit: Misfit) {
         let name = ctx.names.process(process);
         let (offset, what) = match misfit {
-            Misfit::Hole(offset) => (offset, format!("{name} skipped the offsets from {offset} on")),
-            Misfit::Overlap(offset) => (offset, format!("{name} wrote offset {offset} again without a truncation")),
+            Misfit::Hole(offset) => (offset, format!("{name} left a gap in its log at offset {offset}")),
+            Misfit::Overlap(offset) => (offset, format!("{name} wrote offset {offset} again without truncating its log first")),
         };
         let detail = format!("{}: {what}", ctx.names.partition(ledger.partition));
         self.0.violate(ctx, Some(ledger.place(offset)), detail);
     }
 
-    /// The finding, for a claim of another name.
+    /// Returns the finding so that another check can report it under its own name.
     pub(in crate::check) fn into_finding(self) -> Finding {
         self.0
     }
 
-    /// Compares the last offset that both logs have, and only if they differ there the offsets below.
+    /// Compares two logs at their last common offset, and examines earlier offsets only if the logs differ there.
     fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, copy: &LogCopy, other: &LogCopy, base: Offset) {
         let end = copy.end().min(other.end());
         let first = base.max(copy.start).max(other.start);
@@ -74,15 +74,15 @@ impl LogMatching {
         if mine.chain == theirs.chain {
             return;
         }
-        // Records of different epochs may differ: that is a divergence which the follower will truncate (KIP-101). Within one epoch
-        // there was one writer.
+        // Records from different epochs may differ, because the follower will truncate the divergent part (KIP-101). Records from
+        // the same epoch must match, because an epoch has only one writer.
         let forked = (first.0..end.0)
             .map(Offset)
             .find(|offset| pair(*offset).is_some_and(|(mine, theirs)| mine.epoch == theirs.epoch && mine.chain != theirs.chain));
         let Some(offset) = forked else { return };
         let below = ledger.first_difference(copy, other, offset.next()).unwrap_or(offset);
         let detail = format!(
-            "{}: {} and {} both have offset {offset} of the same epoch, but differ at offset {below}",
+            "{}: {} and {} have the same epoch at offset {offset}, but their logs differ at offset {below}",
             ctx.names.partition(ledger.partition),
             ctx.names.process(copy.process),
             ctx.names.process(other.process),
@@ -94,9 +94,9 @@ impl LogMatching {
 impl Check for LogMatching {
     const CLAIM: Claim = Claim {
         name: "log-matching",
-        sentence: "Two logs that agree on an offset's epoch agree on everything below it.",
+        sentence: "If two logs have the same epoch at an offset, they are identical up to that offset.",
         needs: "batches written by a second replica",
-        unexercised: "no second replica wrote a batch",
+        unexercised: "no batch was written by a second replica",
         advisory: false,
     };
 

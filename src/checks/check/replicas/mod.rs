@@ -1,4 +1,4 @@
-//! Whether the replicas of a partition agree: logs, leader epochs, high watermarks, recoveries.
+//! Checks that a partition's replicas have consistent logs, leader epochs and high watermarks, including after recovery.
 
 pub(super) mod epoch_cache;
 pub(super) mod epoch_model;

@@ -1,14 +1,16 @@
-//! `offset-bounds`: log start ≤ last stable offset ≤ high watermark ≤ log end, on every replica.
+//! `offset-bounds`: on every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log end offset.
 //!
-//! Promises: the offsets of a replica are consistent. (Without open transactions the last stable offset is the high watermark.)
+//! If no transaction is open, the last stable offset equals the high watermark.
 //!
-//! Violated: at the event after which a replica's log start is above its high watermark, or its high watermark above its log end:
-//! `HighWatermarkAdvanced`, `HighWatermarkLearned`, `BecameLeader`, `BecameFollower`, `LogStartAdvanced`, `LogRecovered`; or at the
-//! `StableOffsetHeld` of a leader that holds its readers outside of the log or above the high watermark. A
-//! truncation also lowers the high watermark, so it never violates this by itself. Companions: `strong-isr`, for a leader's high
-//! watermark that no follower has reached.
+//! The check fails if a replica's log start offset exceeds its high watermark, or if its high watermark exceeds its log end offset.
+//! The offsets are compared after each `HighWatermarkAdvanced`, `HighWatermarkLearned`, `BecameLeader`, `BecameFollower`,
+//! `LogStartAdvanced` and `LogRecovered` event. The check also fails at a `StableOffsetHeld` event whose last stable offset is
+//! outside the log or above the high watermark.
 //!
-//! Not exercised: no replica has a high watermark.
+//! A truncation alone never violates the bounds, because it also lowers the high watermark. If no follower has reached the leader's
+//! high watermark, `strong-isr` also fails.
+//!
+//! The check is not exercised if no replica has a high watermark.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -22,7 +24,7 @@ use tribunal_model::ids::Offset;
 pub(in crate::check) struct OffsetBounds(Finding);
 
 impl OffsetBounds {
-    /// After an event that moves one of a replica's offsets except its log end.
+    /// Checks the bounds after an event that moves a replica's log start offset or high watermark.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         if self.0.is_violated() || !ledger.is_data() {
             return;
@@ -33,12 +35,13 @@ impl OffsetBounds {
         if start > high_watermark || high_watermark > end {
             let name = ctx.names.process(copy.process);
             let partition = ctx.names.partition(ledger.partition);
-            let detail = format!("{partition} on {name}: log start {start}, high watermark {high_watermark}, log end {end}");
+            let detail = format!("{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
+             log end offset {end}");
             self.0.violate(ctx, Some(ledger.place(high_watermark)), detail);
         }
     }
 
-    /// A leader holds its readers of committed transactions at `stable`.
+    /// Checks the last stable offset at which a leader stops `read_committed` consumers.
     fn judge_stable(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, stable: Offset) {
         let Some(copy) = ledger.copy(ctx.event.process) else { return };
         self.0.judge();
@@ -47,7 +50,8 @@ impl OffsetBounds {
             let partition = ctx.names.partition(ledger.partition);
             let (start, high_watermark) = (copy.start, copy.high_watermark);
             let detail =
-                format!("{partition} on {name}: log start {start}, last stable offset {stable}, high watermark {high_watermark}");
+                format!("{partition} on {name} has inconsistent offsets: log start offset {start}, last stable offset {stable}, high \
+                 watermark {high_watermark}");
             self.0.violate(ctx, Some(ledger.place(stable)), detail);
         }
     }
@@ -56,9 +60,9 @@ impl OffsetBounds {
 impl Check for OffsetBounds {
     const CLAIM: Claim = Claim {
         name: "offset-bounds",
-        sentence: "Log start ≤ last stable offset ≤ high watermark ≤ log end, on every replica.",
-        needs: "examinations of a replica's offsets",
-        unexercised: "no replica's offsets were examined",
+        sentence: "On every replica, log start offset ≤ last stable offset ≤ high watermark ≤ log end offset.",
+        needs: "evaluations of a replica's offsets",
+        unexercised: "no replica's offsets were evaluated",
         advisory: false,
     };
 

@@ -1,25 +1,27 @@
-//! `recovery-prefix`: a recovered log is the old one minus an unsynced suffix.
+//! `recovery-prefix`: log recovery loses at most the unsynced records at the end of the log.
 //!
-//! Promises: a recovered log has the records that were written, with none missing in the middle or below the last sync, and none
-//! missing at all unless the disk lost data. This also holds for the metadata log.
+//! A recovered log must contain the records that were written, with no gaps and with no loss of synced records. If the disk lost no
+//! data, no record may be missing. The check also covers the metadata log.
 //!
-//! What may differ:
+//! The following differences are allowed:
 //!
-//! * An append is reported when it is done, a truncation before it is done. A crash in between leaves more than was reported: the
-//!   log may go on with the records of its last truncation, if nothing was appended since. A deletion is reported before it is
-//!   durable: the log may come back, until another is created.
-//! * A write that failed half-way is not reported, and a part of it may be there. After a sync that lied, only later syncs count. A
-//!   finding is taken back if the disk reports a failed read in the same turn.
-//! * An empty log may come back empty at another offset: a crash between the removal of its last segment and the creation of the
-//!   next leaves no file with its start, and it starts at the last checkpoint (as Kafka's `LogLoader` does).
-//! * Records that a cleaner has removed, or was removing, may be missing, at the end too.
-//! * A batch's checksum does not cover its leader epoch, so a disk that flips bits may return the same record with another epoch.
+//! * An append is reported after it completes, and a truncation is reported before it starts. A crash can therefore leave more
+//!   records on disk than were reported. If nothing was appended since the last truncation, the truncated records may reappear.
+//! * A deletion is reported before it is durable, so a deleted log may reappear until a new log is created.
+//! * A partially failed write is not reported, but some of its data may be on disk.
+//! * After a sync that falsely reported success, only later syncs count.
+//! * A violation is withdrawn if the disk reports a faulty read at the same instant.
+//! * An empty log may be recovered as an empty log at a different offset. A crash between deleting the last segment and creating
+//!   the next segment leaves no file that records the start offset. The log then starts at the last checkpoint, as in Kafka's
+//!   `LogLoader`.
+//! * Records that the log cleaner has removed or was removing may be missing, even at the end of the log.
+//! * A batch's checksum does not cover the leader epoch, so bit rot can change a record's epoch without being detected.
 //!
-//! Violated: at the `LogRecovered` with another record than the old log, with a missing one in the middle, with more records than
-//! excused above, or with too early an end. (A disk that returned other bytes than were written excuses any earlier end.)
-//! Companions: `committed-kept` and `strong-isr`, when the replica is in the ISR.
+//! The check fails at a `LogRecovered` event if the log has a changed record, a gap, unexplained extra records or too low an end
+//! offset. If the disk returned corrupted data, the log may end at any earlier offset. If the replica is in the ISR,
+//! `committed-kept` and `strong-isr` may also fail.
 //!
-//! Not exercised: no log was recovered.
+//! The check is not exercised if no log was recovered.
 
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -43,49 +45,50 @@ impl RecoveryPrefix {
         let old = ledger.copy(ctx.event.process).unwrap_or(&unknown);
         if let Some((offset, what)) = Self::first_wrong(ledger, old, recovery) {
             let name = ctx.names.process(ctx.event.process);
-            let detail = format!("{} on {name}: {what}", ctx.names.partition(ledger.partition));
+            let detail = format!("{} on {name}: after recovery, {what}", ctx.names.partition(ledger.partition));
             self.0.violate(ctx, Some(ledger.place(offset)), detail);
         }
     }
 
     fn first_wrong(ledger: &PartitionLedger, old: &LogCopy, recovery: &RecoveryFacts) -> Option<(Offset, String)> {
         let records = recovery.batches.iter().flat_map(|batch| batch.records.iter().map(|record| (batch.leader_epoch, record)));
-        // A snapshot may have replaced the beginning of the metadata log (KIP-630), so a later first record leaves no hole there.
+        // A snapshot may have replaced the beginning of the metadata log (KIP-630), so a higher first offset is not a gap in that
+        // log.
         let mut expected = if ledger.is_data() { old.known_from().max(recovery.start) } else { recovery.end };
         for (epoch, record) in records.filter(|(_, record)| record.offset >= old.known_from()) {
             let offset = record.offset;
             if let Some(missing) = (expected.0..offset.0).map(Offset).find(|missing| !old.may_lack(*missing)) {
-                return Some((missing, format!("offset {missing} is missing, but later offsets are there")));
+                return Some((missing, format!("offset {missing} is missing although later offsets are present")));
             }
             expected = offset.next();
             match ledger.entry(old, offset).or_else(|| old.entry_cut_off(offset)) {
                 Some(entry) if entry.digest == record.digest && entry.epoch == epoch => {}
-                // The checksum of a batch does not cover its leader epoch, so a flipped bit there goes unnoticed.
+                // A batch's checksum does not cover the leader epoch, so a flipped bit in the epoch goes undetected.
                 Some(entry) if entry.digest == record.digest && old.disk == DiskState::Corrupted => {}
-                Some(_) => return Some((offset, format!("offset {offset} has another record"))),
+                Some(_) => return Some((offset, format!("offset {offset} contains a different record"))),
                 None if old.may_hold_more && offset >= old.end() => {}
-                None => return Some((offset, format!("offset {offset} is there, but the log ended at {}", old.end()))),
+                None => return Some((offset, format!("offset {offset} is present although the log previously ended at offset {}", old.end()))),
             }
         }
         if old.end() == old.start {
-            return None; // there was nothing to bring back
+            return None; // The log was empty, so there was nothing to recover.
         }
         let (least, why) = match old.disk {
-            DiskState::Whole => (old.gaps.before(old.end()), "its disk lost nothing"),
-            // If nothing above the log start was synced, the log's folder may be missing as well.
+            DiskState::Whole => (old.gaps.before(old.end()), "the disk lost no data"),
+            // If nothing above the log start offset was synced, even the log's directory may be missing.
             DiskState::LostUnsynced if old.flushed == old.start => (Offset::ZERO, ""),
-            DiskState::LostUnsynced => (old.gaps.before(old.flushed), "all below was synced"),
+            DiskState::LostUnsynced => (old.gaps.before(old.flushed), "the missing records had been synced"),
             DiskState::Corrupted => (old.start, ""),
         };
         (recovery.end < least)
-            .then(|| (recovery.end, format!("the log ends at {} instead of {least}, although {why}", recovery.end)))
+            .then(|| (recovery.end, format!("the log ends at offset {} instead of offset {least}, although {why}", recovery.end)))
     }
 }
 
 impl Check for RecoveryPrefix {
     const CLAIM: Claim = Claim {
         name: "recovery-prefix",
-        sentence: "A recovered log is the old one minus an unsynced suffix.",
+        sentence: "Log recovery loses at most the unsynced records at the end of the log.",
         needs: "logs recovered",
         unexercised: "no log was recovered",
         advisory: false,

@@ -1,12 +1,12 @@
-//! `single-leader-per-epoch`: a partition has at most one leader in an epoch.
+//! `single-leader-per-epoch`: a partition has at most one leader per epoch.
 //!
-//! Promises: an epoch identifies a leader, so that a record's epoch identifies its writer. (Two brokers may act as leaders at one
-//! time, in different epochs.)
+//! Because an epoch identifies a leader, a record's epoch identifies the broker that wrote the record. Two brokers may act as
+//! leaders at the same time if their epochs differ.
 //!
-//! Violated: at a `BecameLeader`, `RecordsAppended` or committed `PartitionChanged` with a second leader for an epoch. Companion:
-//! `log-matching`, when both wrote in it.
+//! The check fails at a `BecameLeader`, `RecordsAppended` or committed `PartitionChanged` event that names a second leader for an
+//! epoch. If both leaders wrote records in that epoch, `log-matching` also fails.
 //!
-//! Not exercised: no partition had a leader.
+//! The check is not exercised if no partition had a leader.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -24,9 +24,10 @@ pub(in crate::check) struct SingleLeaderPerEpoch {
 }
 
 impl SingleLeaderPerEpoch {
-    /// After any fact that names the leader of an epoch.
+    /// Checks an event that names the leader of an epoch.
     fn judge(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, epoch: LeaderEpoch, leader: ProcessId) {
-        // Every append is judged, so the usual case is one comparison. `election-safety` judges the leaders of the metadata log.
+        // This code runs for every append, so the common case costs only one comparison. `election-safety` covers the leaders of
+        // the metadata log.
         if self.newest.get(&partition) == Some(&(epoch, leader)) || partition == TopicPartition::METADATA {
             return;
         }
@@ -35,7 +36,7 @@ impl SingleLeaderPerEpoch {
         let first = *self.leaders.entry((partition, epoch)).or_insert(leader);
         if first != leader {
             let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
-            let detail = format!("{} has two leaders in {epoch}: {one} and {other}", ctx.names.partition(partition));
+            let detail = format!("{} had two leaders in epoch {epoch}: {one} and {other}", ctx.names.partition(partition));
             self.finding.violate(ctx, Some(Place::new(partition, Offset::ZERO)), detail);
         }
     }
@@ -44,8 +45,8 @@ impl SingleLeaderPerEpoch {
 impl Check for SingleLeaderPerEpoch {
     const CLAIM: Claim = Claim {
         name: "single-leader-per-epoch",
-        sentence: "A partition has at most one leader in an epoch.",
-        needs: "leaderships",
+        sentence: "A partition has at most one leader per epoch.",
+        needs: "leader epochs",
         unexercised: "no partition had a leader",
         advisory: false,
     };
@@ -62,11 +63,11 @@ impl Check for SingleLeaderPerEpoch {
     fn before(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let me = ctx.event.process;
         match &ctx.event.fact {
-            // Only leaders append, so an append in an epoch claims its leadership as `BecameLeader` does.
+            // Only leaders append, so an append implies leadership of that epoch, just as `BecameLeader` does.
             Fact::Log(LogFact::RecordsAppended { partition, batch }) => self.judge(ctx, *partition, batch.leader_epoch, me),
             Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, .. }) => self.judge(ctx, *partition, *epoch, me),
             Fact::Controller(ControllerFact::PartitionChanged { partition, now }) => {
-                // A restarted or new controller repeats what is known.
+                // A new or restarted controller re-emits state that is already known.
                 let is_news = shared.ledger.partition(*partition).is_none_or(|ledger| ledger.is_news(now));
                 if let Some(leader) = now.leader.filter(|_| is_news) {
                     self.judge(ctx, *partition, now.epoch, ProcessId::Broker(leader));

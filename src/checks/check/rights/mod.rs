@@ -1,5 +1,7 @@
-//! The checks of rights. They keep the ACLs of each broker by themselves, from what the controller has committed and how far that broker
-//! has read, and do not believe what a broker says about a request.
+//! The authorization checks.
+//!
+//! These checks do not trust a broker's own authorization decisions. They reconstruct each broker's ACLs from the changes that the
+//! controller committed and from the metadata offset that the broker has applied.
 
 pub(super) mod no_read_without_right;
 pub(super) mod refused_write_not_stored;
@@ -12,10 +14,10 @@ use tribunal_model::ids::{Offset, ProcessId, Step};
 use tribunal_model::security::{Access, Acl, Acls, Identity, Operation, ResourceKind, Rights};
 use tribunal_model::sorted::SortedMap;
 
-/// The most requests that are kept. What comes of one does so long before there are as many newer ones.
+/// The maximum number of tracked requests. A request takes effect long before this many newer requests arrive.
 const REQUESTS_MAX: usize = 20_000;
 
-/// A client as a broker knew it when a request arrived.
+/// A client's identity and the broker's ACLs at the time that a request arrived.
 #[derive(Clone, Debug)]
 struct Arrival {
     client: Arc<Identity>,
@@ -23,16 +25,16 @@ struct Arrival {
     acls: Arc<Acls>,
 }
 
-/// The rights with which requests have arrived.
+/// The permissions that applied to each request when it arrived.
 #[derive(Clone, Debug, Default)]
 struct RequestRights {
-    /// By the end of their records in the metadata log.
+    /// The ACL changes, keyed by the end offset of their records in the metadata log.
     changes: SortedMap<Offset, (Arc<Acl>, bool)>,
     brokers: SortedMap<ProcessId, (Offset, Arc<Acls>)>,
     clients: SortedMap<ConnectionNumber, (Arc<Identity>, Access)>,
-    /// By the step of their sending. A request may arrive twice.
+    /// The arrivals of each request, keyed by the step at which the request was sent. A request may arrive twice.
     requests: SortedMap<Step, Vec<Arrival>>,
-    /// Whether the run has any security. Most have none, and their messages must cost nothing.
+    /// Whether the run uses authentication or ACLs. Most runs use neither, and tracking must not slow them down.
     is_on: bool,
 }
 
@@ -49,7 +51,7 @@ impl RequestRights {
         )
     }
 
-    /// Whether there is something to do for an event.
+    /// Returns whether the run has used authentication or ACLs so far, including in this event.
     #[inline(always)]
     fn is_awake(&mut self, fact: &Fact) -> bool {
         use NetworkFact::{ClientAuthenticated, LoginRefused};
@@ -68,7 +70,7 @@ impl RequestRights {
             Fact::Raft(RaftFact::MetadataApplied { end }) => self.apply(event.process, *end),
             Fact::Network(NetworkFact::ClientAuthenticated { connection, identity, access, .. }) => {
                 let known = self.clients.insert(*connection, (Arc::clone(identity), *access));
-                // The login has come with a request.
+                // The credentials arrived together with a request.
                 if known.is_none() {
                     self.arrive(event.trail.origin, event.process, *connection);
                 }
@@ -89,7 +91,7 @@ impl RequestRights {
 
     fn apply(&mut self, broker: ProcessId, end: Offset) {
         let (applied, acls) = self.brokers.entry(broker).or_default();
-        // It was restarted, and reads the log anew.
+        // The broker has restarted and is replaying the metadata log.
         if end < *applied {
             (*applied, *acls) = Default::default();
         }
@@ -113,7 +115,8 @@ impl RequestRights {
         }
     }
 
-    /// `None`: no ACL is asked about that request. Errors: its client, which had no such right.
+    /// Evaluates whether the request's client was authorized. Returns `None` if the request is not subject to ACLs, and an error
+    /// with the client's identity if the client lacked the permission.
     fn judge(&self, request: Step, operation: Operation, topic: &str) -> Option<Result<(), &Identity>> {
         let arrivals = self.requests.get(&request)?;
         let first = arrivals.first().filter(|first| first.access != Access::Unchecked)?;

@@ -1,12 +1,12 @@
-//! `no-read-without-right`: records reach only a client that may read their topic.
+//! `no-read-without-right`: a client receives records only from topics that it is authorized to read.
 //!
-//! Promises: the right is judged by the ACLs that the broker had when the fetch arrived. So a client reads on for a moment after its
-//! right was taken away: until the broker has heard of that, and one fetch more if one was waiting.
+//! The check uses the ACLs that the broker had when the fetch arrived. A client can therefore keep reading briefly after its
+//! permission is revoked, until the broker applies the change and any waiting fetch completes.
 //!
-//! Violated: at the answer with the records, or at the poll that returns them. An answer names one partition, so of a client outside the
-//! others are not judged.
+//! The check fails at the fetch response that contains the records, or at the poll that returns them. A response event names only
+//! one partition, so the other partitions in a response to an external client are not checked.
 //!
-//! Not exercised: no client whose rights are ACLs has read anything.
+//! The check is not exercised if no client that is subject to ACLs read a record.
 
 use super::RequestRights;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -24,7 +24,7 @@ impl NoReadWithoutRight {
     fn judge(&mut self, ctx: CheckContext<'_>) {
         let read = match &ctx.event.fact {
             Fact::Client(ClientFact::PollReturned { poll }) => poll.records.first().map(|first| (poll.partition, first.offset)),
-            // With an error it may name the partition that was refused.
+            // A response with an error may name the partition to which access was denied.
             Fact::Network(NetworkFact::MessageSent { message, .. }) => {
                 let has_records = message.api == ApiKey::Fetch && message.batches > 0 && message.error.is_none();
                 message.partition.zip(message.offset).filter(|_| has_records)
@@ -37,7 +37,7 @@ impl NoReadWithoutRight {
             Some(Ok(())) => self.0.judge(),
             Some(Err(client)) => {
                 let (who, place) = (escaped(client.principal.as_bytes()), ctx.names.place(partition, offset));
-                self.0.violate(ctx, Some(Place::new(partition, offset)), format!("{who} got {place}, and may not read that topic"));
+                self.0.violate(ctx, Some(Place::new(partition, offset)), format!("{who} received {place} without permission to read that topic"));
             }
         }
     }
@@ -46,9 +46,9 @@ impl NoReadWithoutRight {
 impl Check for NoReadWithoutRight {
     const CLAIM: Claim = Claim {
         name: "no-read-without-right",
-        sentence: "Records reach only a client that may read their topic, by the ACLs that its broker has.",
-        needs: "answers and polls with records",
-        unexercised: "no client with ACLs has read",
+        sentence: "A client receives records only from topics that the broker's ACLs allow it to read.",
+        needs: "fetch responses and polls with records",
+        unexercised: "no client that is subject to ACLs read a record",
         advisory: false,
     };
 

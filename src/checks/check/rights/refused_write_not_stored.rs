@@ -1,9 +1,9 @@
-//! `refused-write-not-stored`: a leader appends nothing for a client that may not write the topic, or whose login has failed.
+//! `refused-write-not-stored`: a leader never appends records from a client that failed authentication or lacks write permission.
 //!
-//! Promises: the right is judged by the ACLs that the leader had when the request arrived. What coordinators write to the internal topics
-//! for a client needs the rights of its group or its transactional id, and is not judged.
+//! The check uses the ACLs that the leader had when the request arrived. Records that a coordinator writes to an internal topic on
+//! behalf of a client are not checked, because they require permissions on the group or transactional ID instead.
 //!
-//! Violated: at the append. Not exercised: no client whose rights are ACLs has written.
+//! The check fails at the unauthorized append. The check is not exercised if no client that is subject to ACLs wrote a record.
 
 use super::RequestRights;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
@@ -19,7 +19,8 @@ use tribunal_model::sorted::SortedSet;
 pub(in crate::check) struct RefusedWriteNotStored {
     finding: Finding,
     rights: RequestRights,
-    /// The requests in which operators abort transactions. They need a right on the cluster, and none on the topic.
+    /// The requests with which operators abort transactions. These requests require a cluster permission instead of a topic
+    /// permission.
     markers: SortedSet<Step>,
 }
 
@@ -48,7 +49,7 @@ impl RefusedWriteNotStored {
                 self.finding.violate(
                     ctx,
                     Some(Place::new(*partition, batch.base)),
-                    format!("{place} is from {who}, who may not write that topic"),
+                    format!("{who} wrote {place} without permission to write to that topic"),
                 );
             }
         }
@@ -58,9 +59,9 @@ impl RefusedWriteNotStored {
 impl Check for RefusedWriteNotStored {
     const CLAIM: Claim = Claim {
         name: "refused-write-not-stored",
-        sentence: "Nothing is stored for a client that may not write the topic, by the ACLs that the leader has.",
-        needs: "batches",
-        unexercised: "no client with ACLs has written",
+        sentence: "A leader stores records only from clients that its ACLs allow to write to the topic.",
+        needs: "batches from clients that are subject to ACLs",
+        unexercised: "no client that is subject to ACLs wrote a record",
         advisory: false,
     };
 

@@ -1,18 +1,17 @@
-//! The leaders of a partition, compared with the replicas that may be elected in their place.
-//!
-//! Called by: `state`; read by `strong-isr` and `weak-isr`.
+//! Compares a partition's leaders with the replicas that could be elected to replace them. `strong-isr` and `weak-isr` use the
+//! result.
 
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::check) struct IsrComparison {
-    /// How many pairs were compared.
+    /// The number of leader and replica pairs that were compared.
     pub(in crate::check) pairs: u64,
     pub(in crate::check) first: Option<LogDifference>,
 }
 
-/// The logs of two replicas differ below the high watermark of the first.
+/// An offset below the leader's high watermark at which the logs of `leader` and `member` differ.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct LogDifference {
     pub(in crate::check) leader: ProcessId,

@@ -1,24 +1,23 @@
-//! How often each record was sent to a partition, is in the committed log and was read: a table by digest.
+//! A hash table that counts how often each record was sent to a partition, committed and read.
 //!
-//! Invariant: open addressing over a power of two of slots, at most half of them used; a digest is a hash already, so it is its own
-//! address.
-//!
-//! Called by: `no-duplicates`, `no-foreign-values`.
+//! Invariant: the table uses open addressing, the number of slots is a power of two, and at most half of the slots are occupied. A
+//! digest is already a hash, so the slot index is derived directly from the digest.
 
 use tribunal_model::ids::{Digest, Offset, TopicPartition};
 
-/// How often one record was sent, stored and read.
+/// The number of times that one record was sent, stored and read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::check) struct Tally {
-    /// How often an application gave it to a producer for this partition.
+    /// The number of times that an application sent the record to this partition.
     pub(in crate::check) sent: u32,
-    /// At how many offsets of the committed log it is.
+    /// The number of offsets at which the committed log contains the record.
     pub(in crate::check) stored: u32,
-    /// At how many offsets it was read, each higher than the one before. (A second consumer, or one that goes back, adds nothing.)
+    /// The number of strictly increasing offsets at which the record was read. Reads by a second consumer or after a rewind are not
+    /// counted.
     pub(in crate::check) read: u32,
-    /// The offset after the last of these.
+    /// The offset after the last counted read.
     pub(in crate::check) read_end: Offset,
-    /// Whether a client or the network sent it again, so that it may be stored twice.
+    /// Whether a client or the network resent the record, in which case it may be stored twice.
     pub(in crate::check) is_repeated: bool,
 }
 
@@ -31,7 +30,7 @@ impl Tally {
     }
 }
 
-/// The tallies of a run.
+/// The tallies of all records in a run.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Digests {
     slots: Vec<Option<(TopicPartition, Digest, Tally)>>,
@@ -39,7 +38,7 @@ pub(in crate::check) struct Digests {
 }
 
 impl Digests {
-    /// The tally of a record that was sent.
+    /// Returns the tally of a record, or `None` if the record was never sent.
     pub(in crate::check) fn get_mut(&mut self, partition: TopicPartition, digest: Digest) -> Option<&mut Tally> {
         let index = self.find(partition, digest)?;
         match self.slots.get_mut(index) {
@@ -48,13 +47,13 @@ impl Digests {
         }
     }
 
-    /// The tally of a record, new if it was not sent before.
+    /// Returns the tally of a record, creating the tally if necessary.
     pub(in crate::check) fn entry(&mut self, partition: TopicPartition, digest: Digest) -> &mut Tally {
         if self.taken * 2 >= self.slots.len() {
             self.grow();
         }
-        let index = self.find(partition, digest).expect("half of the slots are free");
-        let slot = self.slots.get_mut(index).expect("an index that was found is one of the list");
+        let index = self.find(partition, digest).expect("at least half of the slots should be free");
+        let slot = self.slots.get_mut(index).expect("`find` should return a valid slot index");
         if slot.is_none() {
             self.taken += 1;
         }
@@ -62,10 +61,10 @@ impl Digests {
         tally
     }
 
-    /// The slot of a record, used or free.
+    /// Returns the index of the slot that holds the record, or of the free slot where the record belongs.
     fn find(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
         let mask = self.slots.len().checked_sub(1)?;
-        // The same key and value may be sent to several partitions, and counts for each on its own.
+        // Identical records may be sent to several partitions, and each partition is counted separately.
         let salt = u64::from(partition.partition.0) << 32 | u64::from(partition.topic.0);
         let hash = (digest.0 ^ salt.wrapping_mul(0x9E37_79B9_7F4A_7C15)).wrapping_mul(0xD6E8_FEB8_6659_FD93) >> 20;
         let mut index = usize::try_from(hash).unwrap_or_default() & mask;
@@ -81,7 +80,7 @@ impl Digests {
         let larger = (self.slots.len() * 2).max(1024);
         let old = std::mem::replace(&mut self.slots, vec![None; larger]);
         for (partition, digest, tally) in old.into_iter().flatten() {
-            let index = self.find(partition, digest).expect("the new table has room for all of the old");
+            let index = self.find(partition, digest).expect("the larger table should have room for all existing entries");
             if let Some(slot) = self.slots.get_mut(index) {
                 *slot = Some((partition, digest, tally));
             }

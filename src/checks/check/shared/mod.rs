@@ -1,9 +1,11 @@
-//! What all checks share. It judges nothing.
+//! The state that all checks share. This module contains no checks.
 //!
-//! * [`state`] takes each event up, and is the only writer; [`run_state`] is the part of it that a user's check may read.
-//! * [`ledger`]: the committed log of each partition. [`log_copy`]: how one replica's log differs from it.
-//! * [`liveness`], [`quiet`], [`standing`], `unsettled`: which processes run, and since when nothing has gone wrong.
-//! * [`comparison`], [`digests`], [`ranges`]: comparisons of replicas, and sets of records and offsets.
+//! * [`state`] applies each event and is the only module that modifies the state. [`run_state`] is the read-only view for custom
+//!   checks.
+//! * [`ledger`] stores each partition's committed log, and [`log_copy`] stores each replica's difference from that log.
+//! * [`liveness`], [`quiet`], [`standing`] and `unsettled` track which processes are running and how long the cluster has been free
+//!   of faults.
+//! * [`comparison`] compares replicas. [`digests`] and [`ranges`] are collections of records and offsets.
 
 pub(super) mod comparison;
 pub(super) mod digests;

@@ -1,10 +1,9 @@
-//! When a cluster should have come to rest: a `heal-time` after the last disturbance.
+//! Decides when the cluster should have converged, which is `heal-time` after the last disruption.
 //!
-//! An examination within a second of a change that the controller made by itself (every `leader.imbalance.check.interval.seconds`
-//! leadership goes back to preferred replicas) is repeated a second later, at most three times. If groups got another coordinator
-//! by that, they have another `heal-time`, as their members may look for it on dead connections.
-//!
-//! Called by: `state`; read by `converges` and the checks of transactions.
+//! The controller also makes changes on its own. For example, it moves leadership back to the preferred replicas every
+//! `leader.imbalance.check.interval.seconds`. An evaluation that falls within one second of such a change is repeated one second
+//! later, at most three times. If the change moved a group coordinator, groups get another `heal-time`, because their members may
+//! still be waiting on dead connections.
 
 use super::unsettled::{first_unsettled, first_unsettled_group};
 use crate::check::group::ObservedGroups;
@@ -15,34 +14,34 @@ use crate::check::{KafkaFault, Place};
 use tribunal_model::event::{GroupFact, GroupId};
 use tribunal_model::time::{Duration, Instant};
 
-/// The time that brokers may take to follow a change of the metadata.
+/// The time that brokers may take to apply a metadata change.
 const CHANGE: Duration = Duration::from_secs(1);
-/// The most changes in a row that are waited for: a cluster that never stops changing does not converge.
+/// The maximum number of consecutive postponements. A cluster that never stops changing has not converged.
 const PUT_OFF_MAX: u32 = 3;
 
-/// What has not come to rest, and where.
+/// The location and description of something that has not converged.
 pub(in crate::check) type Unsettled = (Option<Place>, String);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuietTime {
     heal_time: Duration,
-    /// When to examine the cluster; `None` after that, until the next disturbance.
+    /// The time of the next evaluation. The value is `None` between an evaluation and the next disruption.
     due: Option<Instant>,
-    /// How often an examination was put off because of a recent change.
+    /// The number of times that the evaluation was postponed because of a recent change.
     put_off: u32,
     /// Whether groups must keep their assignments.
     rest: Rest,
     /// When a broker last became a group coordinator.
     coordinator_since: Instant,
     cuts: u32,
-    /// Something was unsettled: the first finding says it all, and there are no further examinations.
+    /// Whether the cluster has failed to converge. Only the first failure is reported, and no further evaluations run.
     has_failed: bool,
 }
 
-/// The result of an examination that was not put off.
+/// The result of an evaluation that was not postponed.
 pub(in crate::check) struct Examined {
     pub(in crate::check) unsettled: Option<Unsettled>,
-    /// Apache Kafka would not have come to rest either.
+    /// The known bug that would also keep Apache Kafka from converging, if any.
     pub(in crate::check) fault: Option<KafkaFault>,
 }
 
@@ -52,14 +51,14 @@ impl QuietTime {
         Self { heal_time, due: Some(Instant::ZERO.plus(heal_time)), ..Self::default() }
     }
 
-    /// The cluster was disturbed: the quiet time begins again.
+    /// Restarts the quiet period after a disruption.
     pub(in crate::check) fn disturb(&mut self, at: Instant) {
         self.due = Some(at.plus(self.heal_time));
         self.put_off = 0;
         self.rest.end();
     }
 
-    /// A broker became a coordinator, by a decision of the controller or because of a fault.
+    /// Records that a broker became a coordinator, either through a controller decision or because of a fault.
     pub(in crate::check) fn change_coordinator(&mut self, at: Instant) {
         self.coordinator_since = at;
         if self.rest.is_on() {
@@ -68,41 +67,43 @@ impl QuietTime {
         }
     }
 
-    /// An admin changed something: groups may need new assignments.
+    /// Allows new group assignments after an admin operation.
     pub(in crate::check) fn expect_assignments(&mut self) {
         self.rest.end();
     }
 
-    /// A topic was made or deleted while there were groups.
+    /// Records that a topic was created or deleted while groups existed.
     pub(in crate::check) fn change_topics(&mut self) {
         self.rest.change_topics();
     }
 
-    /// Before a coordinator's fact is applied. Returns the group that has a new assignment without a reason.
+    /// Returns the group if `fact` gives it an unjustified new assignment. Call this method before the event is applied.
     pub(in crate::check) fn unexpected<'a>(&mut self, groups: &ObservedGroups, fact: &'a GroupFact) -> Option<&'a GroupId> {
         let group = self.rest.judge(groups, fact);
         self.has_failed |= group.is_some();
         group
     }
 
-    /// A link was cut (`true`), or a cut ended.
+    /// Records that a network link failed (`is_cut` is true) or was restored.
     pub(in crate::check) fn count_cut(&mut self, is_cut: bool) {
         self.cuts = if is_cut { self.cuts + 1 } else { self.cuts.saturating_sub(1) };
     }
 
-    /// Whether the time for the examination has come.
+    /// Returns whether an evaluation is due.
     pub(in crate::check) fn is_due(&self, at: Instant) -> bool {
         self.due.is_some_and(|due| due <= at)
     }
 
-    /// Examines the cluster, before the first event after the quiet time is applied. `None`: it is put off, or nothing is promised.
+    /// Evaluates convergence just before the first event after the quiet period is applied. Returns `None` if the evaluation is
+    /// postponed or progress is not guaranteed.
     pub(in crate::check) fn examine(&mut self, state: &SharedState, now: Instant) -> Option<Examined> {
         self.due = None;
-        // While a link is cut or a broker is paused, no progress is promised. The end of that fault begins another quiet time.
+        // Progress is not guaranteed while a link is down or a broker is paused. A new quiet period starts when that fault ends.
         if self.cuts > 0 || state.live.has_paused_process() || self.has_failed {
             return None;
         }
-        // A record has just been committed, and is on its way to the brokers. That is soon over, or one of them counts as behind.
+        // A metadata record was just committed and has not reached all brokers. After a short wait, each broker has either applied
+        // the record or counts as lagging.
         if state.live.is_any_behind() && state.live.behind(now).is_none() {
             self.due = Some(now.plus(CHANGE));
             return None;
@@ -111,7 +112,7 @@ impl QuietTime {
         let is_of_group = unsettled.is_none();
         unsettled = unsettled.or_else(|| first_unsettled_group(state));
         let groups_due = self.coordinator_since.plus(self.heal_time);
-        // Members find a new coordinator only after their requests to the old one have timed out.
+        // Members find a new coordinator only after their requests to the old coordinator have timed out.
         if is_of_group && unsettled.is_some() && self.put_off < PUT_OFF_MAX && groups_due > now {
             self.put_off += 1;
             self.due = Some(groups_due);
@@ -128,7 +129,8 @@ impl QuietTime {
         if unsettled.is_some() {
             self.has_failed = fault.is_none();
         } else if groups_due <= now {
-            // Groups must keep their assignments only from here on: until then members may still rejoin at a new coordinator.
+            // Groups must keep their assignments only from this point, because members may have been rejoining at a new coordinator
+            // until now.
             self.rest.begin();
         } else if self.put_off < PUT_OFF_MAX {
             self.put_off += 1;

@@ -1,12 +1,10 @@
-//! A set of offsets as ranges: small where offsets come in order, as they nearly always do.
-//!
-//! Called by: the progress of groups; the offsets that cleaners removed.
+//! A set of offsets stored as ranges. The set is compact when offsets are consecutive, as they almost always are.
 
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::ids::Offset;
 
-/// The ranges, by their first offset, with their end (excluded).
+/// A set of offsets, stored as a map from each range's first offset to its exclusive end.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ranges {
     runs: SortedMap<Offset, Offset>,
@@ -17,7 +15,7 @@ impl Ranges {
         self.runs.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
     }
 
-    /// Adds an offset. Returns false if it was there.
+    /// Adds an offset. Returns false if the offset was already in the set.
     pub(in crate::check) fn insert(&mut self, offset: Offset) -> bool {
         if self.contains(offset) {
             return false;
@@ -33,13 +31,13 @@ impl Ranges {
         true
     }
 
-    /// The first offset of the range that ends at `end` (excluded) or contains it; `end` itself if there is none.
+    /// Returns the first offset of the range that contains the offset just before `end`, or `end` if there is no such range.
     pub(in crate::check) fn before(&self, end: Offset) -> Offset {
         let run = self.runs.range(..end).next_back().filter(|(_, after)| **after >= end);
         run.map_or(end, |(base, _)| *base)
     }
 
-    /// Adds the offsets of another set from `from` on.
+    /// Adds all offsets of `other` that are at or after `from`.
     pub(in crate::check) fn extend(&mut self, other: &Self, from: Offset) {
         let runs = other.runs.iter().map(|(base, end)| (base.0.max(from.0), end.0));
         runs.flat_map(|(base, end)| base..end).for_each(|offset| {
@@ -47,7 +45,7 @@ impl Ranges {
         });
     }
 
-    /// Removes the offsets from `from` on.
+    /// Removes all offsets at or after `from`.
     pub(in crate::check) fn cut(&mut self, from: Offset) {
         self.runs.split_off(&from);
         if let Some((base, end)) = self.runs.last_key_value().map(|(base, end)| (*base, *end)) {

@@ -1,26 +1,24 @@
-//! What of a cluster has not come to rest.
-//!
-//! Called by: `quiet`.
+//! Finds the parts of a cluster that have not converged.
 
 use super::quiet::Unsettled;
 use crate::check::group::settled;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
 use crate::check::shared::state::SharedState;
-use tribunal_model::event::is_internal;
+use tribunal_model::event::{counted, is_internal};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId};
 use tribunal_model::time::Instant;
 
-/// What of the cluster itself has not come to rest.
+/// Returns the first convergence failure in the cluster, ignoring consumer groups.
 pub(super) fn first_unsettled(state: &SharedState, now: Instant) -> Option<Unsettled> {
     if state.sends.open() > 0 {
-        return Some((None, format!("{} sends have no answer", state.sends.open())));
+        return Some((None, format!("a producer is still waiting: no response arrived for {}", counted(state.sends.open(), "send"))));
     }
     if !state.quorum_time.is_led() && state.live.has_voter_majority() {
-        return Some((None, "a majority of the voters is up, but the metadata quorum has no leader".to_owned()));
+        return Some((None, "the metadata quorum has no leader, although a majority of the voters is running".to_owned()));
     }
     if let Some((broker, end)) = state.live.behind(now) {
-        let detail = format!("{broker} has applied the metadata up to {end} of {}", state.live.metadata_end);
+        let detail = format!("{broker} has applied the metadata log only up to offset {end}, but the committed log ends at offset {}", state.live.metadata_end);
         return Some((None, detail));
     }
     state.ledger.data_partitions().find_map(|partition| {
@@ -29,9 +27,9 @@ pub(super) fn first_unsettled(state: &SharedState, now: Instant) -> Option<Unset
     })
 }
 
-/// The first group that has not come to rest.
+/// Returns the first consumer group that has not converged.
 pub(super) fn first_unsettled_group(state: &SharedState) -> Option<Unsettled> {
-    // A group cannot settle where its topic's partitions, or its coordinator's, have no leader.
+    // A group cannot converge while a subscribed partition or its coordinator's partition has no leader.
     let is_led = |partition: &&PartitionLedger| {
         partition.facts.as_ref().is_some_and(|facts| facts.leader.is_some_and(|leader| state.live.recognised().contains(leader)))
     };
@@ -50,41 +48,42 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     let is_offline = |broker| partition.copy(ProcessId::Broker(broker)).is_some_and(|copy| copy.is_offline);
     let live = replicas.iter().filter(|broker| state.live.recognised().contains(*broker) && !is_offline(*broker));
     let live: BrokerSet = live.collect();
-    // Without a live candidate there is no clean election: the partition waits for one to come back.
+    // Without a live candidate, no clean election is possible, so the partition waits for a candidate to return.
     if partition.candidates().iter().all(|broker| !live.contains(broker)) {
         return None;
     }
-    let leaderless = || Some((Offset::ZERO, format!("no leader in {}", facts.epoch)));
+    let leaderless = || Some((Offset::ZERO, format!("the partition has no leader in epoch {}", facts.epoch)));
     let Some(leader) = facts.leader.filter(|leader| live.contains(*leader)) else { return leaderless() };
     let Some(leader) = partition.copy(ProcessId::Broker(leader)) else { return leaderless() };
-    // The controller's choice is not enough: clients are refused until the broker has taken the role in this epoch.
+    // An election alone is not enough, because the broker rejects clients until it has become the leader in this epoch.
     if leader.leads != Some(facts.epoch) {
         return leaderless();
     }
     if facts.isr != live {
         return Some((Offset::ZERO, format!("the ISR is {}, but the live replicas are {live}", facts.isr)));
     }
-    // Groups go on committing for as long as they live, and transactions too: their logs are compared as they were a moment ago.
+    // Live groups and transactions keep writing to the internal topics, so those logs are compared at a slightly earlier end
+    // offset.
     let is_internal = is_internal(&state.names.topic(partition.partition.topic));
     let end = if is_internal { partition.pace.settled_end(now, leader.end()) } else { leader.end() };
-    // Below min.insync.replicas nothing is committed (KIP-966). There are eligible leader replicas only then, but not always: those
-    // that came back with another disk, or after an unclean shutdown, are none.
+    // Nothing is committed while the ISR is smaller than `min.insync.replicas` (KIP-966). Eligible leader replicas exist only in
+    // that state, but the set may be empty because it excludes replicas that returned with a new disk or after an unclean shutdown.
     let wanted = state.keeping.min_insync_replicas(partition.partition.topic).map(|wanted| wanted.min(facts.replicas.len()));
     let waits_for_min_isr = state.promises.variants.min_isr_hw.is_on();
     let is_below_min_isr = !facts.elr.is_empty() || (waits_for_min_isr && wanted.is_some_and(|wanted| facts.isr.len() < wanted));
     if leader.high_watermark < end && !is_below_min_isr {
         return Some((
             leader.high_watermark,
-            format!("the high watermark is {}, but the log ends at {end}", leader.high_watermark),
+            format!("the high watermark is stuck at offset {}, but the log ends at offset {end}", leader.high_watermark),
         ));
     }
     live.iter().find_map(|broker| {
         let copy = partition.copy(ProcessId::Broker(broker));
         let copy_end = copy.map_or(Offset::ZERO, LogCopy::end);
         if copy_end < end || (copy_end > end && !is_internal) {
-            return Some((copy_end.min(end), format!("the leader's log ends at {end} and that of {broker} at {copy_end}")));
+            return Some((copy_end.min(end), format!("the leader's log ends at offset {end}, but the log of {broker} ends at offset {copy_end}")));
         }
         let offset = partition.first_difference(leader, copy?, end)?;
-        Some((offset, format!("the log of {broker} differs from the leader's at offset {offset}")))
+        Some((offset, format!("the log of {broker} differs from the leader's log at offset {offset}")))
     })
 }

@@ -1,8 +1,7 @@
-//! The committed records of one partition by key: the one before and the one after each.
+//! Links each committed record in a partition to the previous and next records with the same key.
 //!
-//! Invariant: covers the committed log from its beginning. A new record costs a lookup of the latest record of its key.
-//!
-//! Called by: `compaction-contract`.
+//! Invariant: the links cover the committed log from its beginning. Adding a record costs one lookup of the latest record with the
+//! same key.
 
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
@@ -10,7 +9,7 @@ use tribunal_model::sorted::SortedMap;
 use crate::check::shared::log_copy::ComparedRecord;
 use tribunal_model::ids::Offset;
 
-/// The records of the same key before and after a record.
+/// The offsets of the previous and next records with the same key.
 #[derive(Clone, Copy, Debug, Default)]
 struct KeyNeighbours {
     before: Option<Offset>,
@@ -24,12 +23,12 @@ pub(in super::super) struct Chains {
 }
 
 impl Chains {
-    /// The end (excluded) of the covered offsets.
+    /// Returns the end (exclusive) of the covered offsets.
     pub(super) fn end(&self) -> Offset {
         Offset(self.links.len() as u64)
     }
 
-    /// Another record is committed.
+    /// Adds the next committed record.
     pub(super) fn push(&mut self, entry: ComparedRecord) {
         let at = self.end();
         let before = entry.key.and_then(|key| self.latest.insert(key, at));
@@ -39,7 +38,7 @@ impl Chains {
         self.links.push(KeyNeighbours { before, after: None });
     }
 
-    /// The last committed records were lost.
+    /// Removes the records that were lost from the end of the committed log.
     pub(super) fn pop(&mut self, lost: &[ComparedRecord]) {
         for entry in lost.iter().rev() {
             let (Some(link), Some(key)) = (self.links.pop(), entry.key) else { continue };
@@ -53,12 +52,12 @@ impl Chains {
         }
     }
 
-    /// The record of the same key before this one.
+    /// Returns the offset of the previous record with the same key.
     pub(super) fn before(&self, offset: Offset) -> Option<Offset> {
         self.link(offset)?.before
     }
 
-    /// The record of the same key after this one.
+    /// Returns the offset of the next record with the same key.
     pub(super) fn after(&self, offset: Offset) -> Option<Offset> {
         self.link(offset)?.after
     }

@@ -1,8 +1,7 @@
-//! Every process's wall clock, computed from the trace.
+//! The wall clock of every process, reconstructed from the trace.
 //!
-//! Invariant: the same arithmetic as the simulation's own clocks; a reading is off by at most one ms, where a restart rounded.
-//!
-//! Called by: the checks of retention and compaction.
+//! Invariant: these clocks use the same arithmetic as the simulator's clocks. A reading can be off by at most 1 ms because of
+//! rounding at a restart.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -10,10 +9,10 @@ use tribunal_model::event::{Event, WorldFact};
 use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Instant, Timestamp};
 
-/// Drift is in parts per million.
+/// The denominator for clock drift, which is measured in parts per million.
 const MILLION: i128 = 1_000_000;
 
-/// A wall clock: its offset from true time at an instant, and its drift since.
+/// A wall clock, defined by its offset from true time at one instant and its drift after that instant.
 #[derive(Clone, Copy, Debug, Default)]
 struct WallClock {
     anchor: Instant,
@@ -21,7 +20,7 @@ struct WallClock {
     drift_ppm: i32,
 }
 
-/// All wall clocks. A clock without events shows true time.
+/// The wall clocks of all processes. A process without clock events has an exact clock.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Clocks(SortedMap<ProcessId, WallClock>);
 
@@ -37,7 +36,7 @@ impl Clocks {
         }
     }
 
-    /// The reading of a process's wall clock.
+    /// Returns the time that a process's wall clock shows at `now`.
     pub(super) fn wall(&self, process: ProcessId, now: Instant) -> Timestamp {
         let clock = self.0.get(&process).copied().unwrap_or_default();
         let gained = i128::from(now.since(clock.anchor).0) * i128::from(clock.drift_ppm) / MILLION;
@@ -45,7 +44,7 @@ impl Clocks {
         Timestamp(Timestamp::RUN_START.0.saturating_add(i64::try_from(micros.div_euclid(1_000)).unwrap_or(i64::MAX)))
     }
 
-    /// The true time in which a process's clocks advance by this span, rounded up.
+    /// Returns the true duration, in microseconds and rounded up, in which a process's clock advances by `local_us`.
     pub(super) fn true_span(&self, process: ProcessId, local_us: u64) -> u64 {
         let rate = MILLION + i128::from(self.0.get(&process).map_or(0, |clock| clock.drift_ppm));
         let span = (i128::from(local_us) * MILLION + rate - 1).checked_div(rate).unwrap_or(i128::MAX);

@@ -1,21 +1,25 @@
-//! `compaction-contract`: compaction keeps the latest value of every key, and tombstones for `delete.retention.ms`.
+//! `compaction-contract`: compaction keeps the latest value of every key and retains tombstones for `delete.retention.ms`.
 //!
-//! Promises, for each replica of a compacted topic: its cleaner removes a record only if the same log has a newer committed one of
-//! its key; a tombstone only when `delete.retention.ms` has passed by its own clock since its first cleaning, and no older record
-//! of its key is left; the marker of a transaction likewise, when no record of the transaction is left; a record without a key
-//! always. So a consumer ends with the latest value of every key, from whatever offset
-//! it starts, and every new leader has such a log.
+//! On each replica of a compacted topic, the log cleaner may remove only these records:
 //!
-//! Violated: at the `SegmentCleaned` that removes any other record, or gives a tombstone less time; at the `LogRecovered` that
-//! completes such a cleaning; or at a `BecameLeader` of a replica with all committed records except cleaned ones, whose log has an
-//! older or deleted value as the latest of a key: the newer record was cleaned away everywhere before the replica fetched it. No
-//! companions.
+//! * A record may be removed if the same log has a newer committed record with the same key.
+//! * A tombstone may be removed if no older record with its key remains and `delete.retention.ms` has passed on the broker's clock
+//!   since the tombstone was first cleaned.
+//! * A transaction marker may be removed after the same delay if no record of the transaction remains.
+//! * A record without a key may always be removed.
 //!
-//! A topic that is not compacted loses no record to a cleaner.
+//! As a result, a consumer ends up with the latest value of every key regardless of its starting offset, and this remains true
+//! after a leader change. The log cleaner must not remove any record from a topic that is not compacted.
 //!
-//! Not modelled: the protection by `min.compaction.lag.ms`, and the latest cleaning by `max.compaction.lag.ms`.
+//! The check fails at a `SegmentCleaned` event that removes any other record or sets too early a delete horizon, and at a
+//! `LogRecovered` event that completes such a cleaning. The check also fails at a `BecameLeader` event if the new leader has all
+//! uncompacted committed records, but its latest value for some key is outdated or deleted. This happens when the newer record was
+//! compacted on all other replicas before the new leader fetched it. No other check detects these errors.
 //!
-//! Not exercised: no segment was cleaned.
+//! The check does not model `min.compaction.lag.ms`, which protects recent records, or `max.compaction.lag.ms`, which sets a
+//! deadline for cleaning.
+//!
+//! The check is not exercised if no segment was cleaned.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -30,12 +34,12 @@ use tribunal_model::event::{BatchFacts, CleanedFacts, CleaningReason, Fact, LogF
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};
 
-/// A log that is or was cleaned.
+/// The cleaning history of one log.
 #[derive(Clone, Debug, Default)]
 struct Cleaned {
-    /// The wall clock when the present cleaning started.
+    /// The wall-clock time at which the current cleaning started.
     began: Option<Timestamp>,
-    /// The end of each cleaning that went farther than those before, and when it started.
+    /// The end offset and start time of each cleaning that went further than all earlier cleanings.
     passes: Vec<(Offset, Timestamp)>,
 }
 
@@ -43,12 +47,12 @@ struct Cleaned {
 pub(in super::super) struct CompactionContract {
     logs: SortedMap<(ProcessId, TopicPartition), Cleaned>,
     stale: SortedMap<(ProcessId, TopicPartition), Stale>,
-    /// The delete horizon of each batch with tombstones, by its base offset.
+    /// The delete horizon of each batch that contains tombstones, keyed by partition and base offset.
     horizons: SortedMap<(TopicPartition, Offset), Timestamp>,
     finding: Finding,
 }
 
-/// The state that a cleaning is judged by.
+/// The clock reading and configuration against which a cleaning is evaluated.
 #[derive(Clone, Copy)]
 struct CleaningBasis {
     process: ProcessId,
@@ -57,36 +61,36 @@ struct CleaningBasis {
 }
 
 impl CleaningBasis {
-    /// By the clock of the process that an event is of. `None`: the topic's configuration is not known.
+    /// Uses the clock of the process that emitted the event. Returns `None` if the topic's configuration is unknown.
     fn of(ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition) -> Option<Self> {
         let process = ctx.event.process;
-        // Until the broker has applied a change of the configuration it may use either version: the shortest time counts.
+        // Until the broker has applied a configuration change, it may use either version, so the shortest retention applies.
         let rules = shared.keeping.rules.of(partition.topic, shared.live.applied(process));
         let delete_retention = rules.map(|config| config.delete_retention).min()?;
         Some(Self { process, wall: shared.keeping.clocks.wall(process, ctx.event.at), delete_retention })
     }
 }
 
-/// The record at `offset` of a replica's log, if it is the committed one.
+/// Returns the record at `offset` in a replica's log if that record is committed.
 fn committed_of(ledger: &PartitionLedger, process: ProcessId, offset: Offset) -> Option<ComparedRecord> {
     let copy = ledger.copy(process)?;
     ledger.committed(offset).filter(|_| offset < copy.agreed())
 }
 
-/// Whether a replica's log has a newer committed record of its key.
+/// Returns whether a replica's log has a newer committed record with the same key.
 fn is_superseded(shared: Shared<'_>, process: ProcessId, place: Place) -> bool {
     let after = shared.keeping.chains(place.partition).and_then(|chains| chains.after(place.offset));
     after.is_some_and(|after| shared.ledger.of(place.partition).copy(process).is_some_and(|copy| after < copy.agreed()))
 }
 
 impl CompactionContract {
-    /// The committed log of a partition ends here now.
+    /// Discards the state at or after `end`, where the partition's committed log was truncated.
     fn uncommit(&mut self, of: TopicPartition, end: Offset) {
         self.horizons.retain(|(partition, base), _| *partition != of || *base < end);
         self.stale.iter_mut().filter(|((_, partition), _)| *partition == of).for_each(|(_, stale)| stale.cut(end));
     }
 
-    /// After a replica appended a batch.
+    /// Updates the stale keys after a replica appended a batch.
     fn write(&mut self, process: ProcessId, shared: Shared<'_>, partition: TopicPartition, batch: &BatchFacts, written: &Written) {
         let (key, ledger) = ((process, partition), shared.ledger.of(partition));
         let is_looked_at = !written.filled.is_empty() || self.stale.contains_key(&key);
@@ -96,7 +100,7 @@ impl CompactionContract {
         }
     }
 
-    /// A replica's log was truncated to `to`, or starts again there.
+    /// Handles a replica's log being truncated to `to` or reset at that offset.
     fn cut(&mut self, process: ProcessId, partition: TopicPartition, to: Offset) {
         if let Some(stale) = self.stale.get_mut(&(process, partition)) {
             stale.cut(to);
@@ -106,17 +110,18 @@ impl CompactionContract {
         }
     }
 
-    /// A cleaning finished: it went up to `end`.
+    /// Records that a cleaning finished at offset `end`.
     fn end(&mut self, process: ProcessId, partition: TopicPartition, end: Offset) {
         let Some(log) = self.logs.get_mut(&(process, partition)) else { return };
-        // The first cleaning that reaches a tombstone starts its time (KIP-534). Later ones over the same offsets do not.
+        // A tombstone's retention period starts with the first cleaning that reaches the tombstone (KIP-534). Later cleanings do
+        // not restart the period.
         let is_farther = log.passes.last().is_none_or(|(last, _)| *last < end);
         if let Some(began) = log.began.take().filter(|_| is_farther) {
             log.passes.push((end, began));
         }
     }
 
-    /// After a `SegmentCleaned`.
+    /// Checks a `SegmentCleaned` event.
     fn clean(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, cleaned: &CleanedFacts) {
         let Some(measure) = CleaningBasis::of(ctx, shared, cleaned.partition).filter(|_| !self.finding.is_violated()) else {
             return;
@@ -130,7 +135,7 @@ impl CompactionContract {
         }
     }
 
-    /// After a `LogRecovered` without records that an unreported cleaning had removed.
+    /// Checks a `LogRecovered` event. `gone` lists the records that an unreported cleaning had removed.
     fn recover(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, gone: &[Offset]) {
         let ledger = shared.ledger.of(partition);
         self.cut(ctx.event.process, partition, ledger.copy(ctx.event.process).map_or(Offset::ZERO, LogCopy::end));
@@ -151,17 +156,18 @@ impl CompactionContract {
         }
     }
 
-    /// A replica leads in the newest epoch.
+    /// Verifies that the leader of the newest epoch has no stale value for any key.
     fn lead(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger) {
         let process = ctx.event.process;
         let (Some(stale), Some(copy)) = (self.stale.get(&(process, ledger.partition)), ledger.copy(process)) else { return };
         let wrong = stale.first(copy.start).filter(|_| ledger.holds_all_committed(copy));
         if let Some(wrong) = wrong {
             let what = |offset| {
-                if ledger.committed(offset).is_some_and(|entry| entry.is_tombstone) { "was deleted" } else { "got a new value" }
+                if ledger.committed(offset).is_some_and(|entry| entry.is_tombstone) { "was deleted" } else { "was updated" }
             };
             let detail = format!(
-                "{} leads, and the latest record of a key in its log is {}; the key {} at offset {}, which was compacted away before {0} fetched it",
+                "leader {} has a stale value at {}: the key {} at offset {}, but compaction removed that record before {0} \
+                 fetched it",
                 ctx.names.process(process),
                 ctx.names.place(ledger.partition, wrong.present),
                 what(wrong.missing),
@@ -171,21 +177,23 @@ impl CompactionContract {
         }
     }
 
-    /// Whether the topic is compacted, with horizons in this run that leave consumers the promised time.
+    /// Verifies that the topic is compacted and that the delete horizons in the cleaned segments allow the full
+    /// `delete.retention.ms`.
     fn judge_run(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, measure: CleaningBasis, cleaned: &CleanedFacts) {
         let (partition, name) = (cleaned.partition, ctx.names.process(measure.process));
         if !shared.keeping.was_compacted(partition.topic) {
-            let detail = format!("{name} cleans {}, which is not compacted", ctx.names.partition(partition));
+            let detail = format!("{name} ran the log cleaner on {}, although the topic is not compacted", ctx.names.partition(partition));
             return self.finding.violate(ctx, Some(Place::new(partition, cleaned.base)), detail);
         }
         let began = self.logs.get(&(measure.process, partition)).and_then(|log| log.began).unwrap_or(measure.wall);
         // The broker's clock may have been set back during the cleaning.
         let least = began.min(measure.wall).plus(measure.delete_retention);
         for (base, horizon) in &cleaned.horizons {
-            // The clock that is computed from the trace may be off by one ms.
+            // The clock that is reconstructed from the trace may be off by 1 ms.
             if horizon.0.saturating_add(1) < least.0 {
                 let detail = format!(
-                    "{name} keeps the tombstones of {} until {}, but delete.retention.ms ends at {}",
+                    "{name} set the delete horizon of the batch at {} to timestamp {}, but delete.retention.ms requires at least \
+                     timestamp {}",
                     ctx.names.place(partition, *base),
                     horizon.0,
                     least.0,
@@ -200,25 +208,25 @@ impl CompactionContract {
     fn judge_drop(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, measure: CleaningBasis, place: Place, why: CleaningReason) {
         let ledger = shared.ledger.of(place.partition);
         let wrong = match (why, committed_of(ledger, measure.process, place.offset)) {
-            // The cleaner stops at the last stable offset, because later records may still be truncated
+            // The log cleaner stops at the last stable offset, because later records may still be truncated
             // (`LogCleanerManager.cleanableOffsets`).
-            (_, None) => Some("which is not committed"),
-            (CleaningReason::Keyless, Some(entry)) => entry.key.is_some().then_some("as a record without a key, but it has one"),
+            (_, None) => Some("the record was not committed"),
+            (CleaningReason::Keyless, Some(entry)) => entry.key.is_some().then_some("the cleaner treated the record as keyless, but it has a key"),
             (CleaningReason::Superseded, Some(_)) => {
-                (!is_superseded(shared, measure.process, place)).then_some("but its log has no newer record of that key")
+                (!is_superseded(shared, measure.process, place)).then_some("the log has no newer record with that key")
             }
-            // The check of transactions judges what is read of them.
+            // The transaction checks verify how aborted records are read.
             (CleaningReason::Aborted, Some(_)) => None,
             (CleaningReason::Tombstone, Some(entry)) => self.tombstone_wrong(shared, measure, place, entry),
         };
         if let Some(what) = wrong {
             let name = ctx.names.process(measure.process);
-            let detail = format!("{name} drops {}, {what}", ctx.names.place(place.partition, place.offset));
+            let detail = format!("the log cleaner on {name} wrongly removed {}; {what}", ctx.names.place(place.partition, place.offset));
             self.finding.violate(ctx, Some(place), detail);
         }
     }
 
-    /// Why a tombstone may not be removed yet; `None` if it may.
+    /// Returns the reason why a tombstone must not be removed yet, or `None` if removal is allowed.
     fn tombstone_wrong(
         &self,
         shared: Shared<'_>,
@@ -230,36 +238,37 @@ impl CompactionContract {
         let copy = ledger.copy(measure.process)?;
         let is_marker = ledger.transactions.is_marker(offset);
         if !entry.is_tombstone && !is_marker {
-            return Some("which is not a tombstone");
+            return Some("the cleaner treated the record as a tombstone, but it is not a tombstone");
         }
         let older = shared.keeping.chains(place.partition).and_then(|chains| chains.before(offset)).filter(|_| !is_marker);
         let is_left = |older: &Offset| *older >= copy.start && !copy.gaps.contains(*older);
         let has_value = |older: &Offset| ledger.committed(*older).is_some_and(|entry| !entry.is_tombstone);
-        // Without the tombstone, a reader of this log would take the old value for the latest.
+        // Without the tombstone, a consumer would treat the old value as the latest value.
         if older.filter(is_left).is_some_and(|older| has_value(&older)) {
-            return Some("but the value that it deletes is still there");
+            return Some("the value that this tombstone deletes is still in the log");
         }
-        // Without the marker, the records would belong to the producer's next transaction.
+        // Without the marker, the records would appear to belong to the producer's next transaction.
         if ledger.transactions.ended_by(offset).any(|record| is_left(&record)) {
-            return Some("the marker of a transaction with records that are still there");
+            return Some("this marker ends a transaction whose records are still in the log");
         }
         let wall = Timestamp(measure.wall.0.saturating_add(1));
         let base = (0..=offset.0).rev().map(Offset).find(|at| ledger.committed(*at).is_none_or(|entry| entry.begins_batch));
         let horizon = base.and_then(|base| self.horizons.get(&(ledger.partition, base)));
         let passes = self.logs.get(&(measure.process, ledger.partition)).map_or(&[][..], |log| log.passes.as_slice());
         let first = passes.iter().find(|(end, _)| *end > offset);
-        // The first cleaning writes the delete horizon into the batch (KIP-534). Without one, the time counts from that cleaning.
+        // The first cleaning writes the delete horizon into the batch (KIP-534). If the batch has no horizon, the period starts at
+        // that cleaning.
         let is_due = horizon.is_some_and(|horizon| *horizon <= wall)
             || first.is_some_and(|(_, began)| began.plus(measure.delete_retention) <= wall);
-        (!is_due).then_some("a tombstone or marker, before delete.retention.ms has passed since its first cleaning")
+        (!is_due).then_some("delete.retention.ms had not passed since this tombstone or marker was first cleaned")
     }
 }
 
 impl Check for CompactionContract {
     const CLAIM: Claim = Claim {
         name: "compaction-contract",
-        sentence: "Compaction keeps the latest value of every key, and tombstones for delete.retention.ms.",
-        needs: "runs of segments cleaned",
+        sentence: "Compaction keeps the latest value of every key and retains tombstones for delete.retention.ms.",
+        needs: "groups of segments cleaned",
         unexercised: "no segment was cleaned",
         advisory: false,
     };

@@ -1,9 +1,7 @@
-//! Retention by time and size, and compaction to the latest record of each key.
+//! Checks for time-based retention, size-based retention and log compaction.
 //!
-//! `rules` has the configuration of topics, `clocks` the brokers' wall clocks, `shelf` the segments of a log, `chains` the
-//! committed records of each key.
-//!
-//! Called by: `state`.
+//! `rules` tracks topic configurations, `clocks` tracks the brokers' wall clocks, `shelf` tracks the segments of each log, and
+//! `chains` links committed records by key.
 
 mod chains;
 mod clocks;
@@ -26,19 +24,19 @@ use tribunal_model::event::{ConfigFacts, Event, TopicFacts, WorldFact};
 use tribunal_model::ids::{Offset, TopicId, TopicPartition};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-/// What the checks of storage share.
+/// The state that the storage checks share.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Keeping {
     rules: ConfigHistories,
     clocks: Clocks,
-    /// Topics that are or were compacted.
+    /// The topics that are or were compacted.
     compacted: SortedSet<TopicId>,
-    /// Their committed records by key.
+    /// The committed records of the compacted topics, linked by key.
     chains: SortedMap<TopicPartition, Chains>,
 }
 
 impl Keeping {
-    /// For a run with these server configurations.
+    /// Creates the state for a run with the given broker defaults.
     pub(super) fn new(promises: &Promises) -> Self {
         Self { rules: ConfigHistories::new(&promises.topic_defaults), ..Self::default() }
     }
@@ -48,7 +46,7 @@ impl Keeping {
         self.note_rule(facts.id);
     }
 
-    /// A configuration changed. Returns the topics concerned.
+    /// Applies a configuration change and returns the affected topics.
     pub(super) fn change(&mut self, change: &ConfigFacts, committed: Offset) -> Vec<TopicId> {
         let topics = self.rules.change(change, committed);
         topics.iter().for_each(|topic| self.note_rule(*topic));
@@ -61,22 +59,22 @@ impl Keeping {
         }
     }
 
-    /// How many members of the ISR a topic's records must reach before they count as committed, as far as it is known.
+    /// Returns the topic's `min.insync.replicas`, or `None` if its configuration is unknown.
     pub(super) fn min_insync_replicas(&self, topic: TopicId) -> Option<usize> {
         usize::try_from(self.rules.now(topic)?.min_insync_replicas).ok()
     }
 
-    /// Whether a topic is compacted, or was.
+    /// Returns whether a topic is or ever was compacted.
     pub(super) fn was_compacted(&self, topic: TopicId) -> bool {
         self.compacted.contains(&topic)
     }
 
-    /// The committed log grew.
+    /// Links the newly committed records of a compacted topic.
     pub(super) fn commit(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) {
         if self.compacted.contains(&ledger.partition.topic) {
             let chains = self.chains.entry(ledger.partition).or_default();
-            // It begins at the committed end, unless the topic has only now come to be compacted.
-            // What a marker has as its key says how the transaction ended. It is nobody's key.
+            // The chains already reach the previous committed end, unless compaction was only just enabled for the topic. A
+            // marker's key encodes the outcome of the transaction, so it is not treated as a record key.
             let without_key =
                 |offset, entry| if ledger.transactions.is_marker(offset) { ComparedRecord { key: None, ..entry } } else { entry };
             let offsets = (chains.end().0..commit.to.0).map(Offset);
@@ -85,7 +83,7 @@ impl Keeping {
         }
     }
 
-    /// The committed log was truncated: these records are lost.
+    /// Unlinks the records that were lost when the committed log was truncated.
     pub(super) fn uncommit(&mut self, ledger: &PartitionLedger, lost: &[ComparedRecord]) {
         if let Some(chains) = self.chains.get_mut(&ledger.partition) {
             let known = usize::try_from(chains.end().since(ledger.committed_end())).unwrap_or(usize::MAX);
@@ -93,12 +91,12 @@ impl Keeping {
         }
     }
 
-    /// A compacted partition's committed records by key. Topics that were never compacted have none.
+    /// Returns a partition's committed records linked by key, or `None` if the topic was never compacted.
     pub(super) fn chains(&self, partition: TopicPartition) -> Option<&Chains> {
         self.chains.get(&partition)
     }
 
-    /// After `ClockSet` or `ClockJumped`.
+    /// Applies a `ClockSet` or `ClockJumped` event.
     pub(super) fn set_clock(&mut self, event: &Event, fact: &WorldFact) {
         self.clocks.observe(event, fact);
     }

@@ -1,41 +1,42 @@
-//! Segments that are due for deletion, and since when.
+//! Tracks how long segments have been eligible for deletion.
 //!
-//! Invariant: a segment counts as overdue only from an examination on, and only while its broker, its clock and the configuration
-//! do not change.
+//! `retention-contract` scans the logs four times per `patience` interval.
 //!
-//! Called by: `retention-contract`, four times within `patience`.
+//! Invariant: a segment's waiting time starts at the scan that first finds the segment eligible. The time restarts when the broker
+//! is interrupted or when its clock or the configuration changes.
 
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::ids::{Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The oldest segment of each log, if it is due.
+/// The oldest segment of each log, if that segment is eligible for deletion.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Overdue {
-    /// The time, by a broker's own clock, in which it has two retention checks.
+    /// The time, measured by a broker's own clock, within which the broker runs two retention checks.
     pub(super) patience: Duration,
     next_look: Instant,
     due: SortedMap<(ProcessId, TopicPartition), (Offset, Instant)>,
 }
 
 impl Overdue {
-    /// For brokers that have two retention checks within `patience`.
+    /// Creates a tracker for brokers that run two retention checks within `patience`.
     pub(super) fn new(patience: Duration) -> Self {
         Self { patience, ..Self::default() }
     }
 
-    /// Whether it is time for the next examination.
+    /// Returns whether the next scan is due.
     pub(super) fn is_time(&self, now: Instant) -> bool {
         now >= self.next_look
     }
 
-    /// Notes an examination.
+    /// Records a scan and schedules the next scan.
     pub(super) fn look(&mut self, now: Instant) {
         self.next_look = now.plus(Duration(self.patience.0 / 4));
     }
 
-    /// A log's oldest segment, which begins at `base`, is due now. Returns since when, at least.
+    /// Records that the log's oldest segment, which starts at `base`, is eligible for deletion. Returns the time at which the
+    /// segment was first found eligible.
     pub(super) fn due_since(&mut self, process: ProcessId, partition: TopicPartition, base: Offset, now: Instant) -> Instant {
         let (known, since) = self.due.entry((process, partition)).or_insert((base, now));
         if *known != base {
@@ -44,17 +45,17 @@ impl Overdue {
         *since
     }
 
-    /// A log's oldest segment is not due, or is another one.
+    /// Stops tracking a log whose oldest segment has changed or is no longer eligible for deletion.
     pub(super) fn forget(&mut self, process: ProcessId, partition: TopicPartition) {
         self.due.remove(&(process, partition));
     }
 
-    /// A broker restarted, was paused, or has another clock.
+    /// Restarts the waiting times of a broker that was restarted or paused, or whose clock changed.
     pub(super) fn begin_anew(&mut self, process: ProcessId) {
         self.due.retain(|(of, _), _| *of != process);
     }
 
-    /// A topic's configuration changed.
+    /// Restarts the waiting times of a topic whose configuration changed.
     pub(super) fn change_rule(&mut self, topic: TopicId) {
         self.due.retain(|(_, partition), _| partition.topic != topic);
     }

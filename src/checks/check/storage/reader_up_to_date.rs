@@ -1,19 +1,19 @@
 //! `reader-up-to-date`: a consumer that has read to the end of a compacted topic has the latest value of every key.
 //!
-//! Advisory: a late consumer reads fewer records than an early one and must end with the same values. But a tombstone is kept only
-//! for `delete.retention.ms`. A consumer that had the value before and reads on after that never learns of the deletion, and
-//! nothing promises it.
+//! A late consumer reads fewer records than an early consumer but should end up with the same values. However, a tombstone is
+//! retained only for `delete.retention.ms`. A consumer that read the old value and resumes after the tombstone is gone never sees
+//! the deletion. Kafka allows this outcome, so the check is advisory.
 //!
-//! Violated: at the `PollReturned` with which a consumer reaches the end of the committed log while, for some key, it has another
-//! record than the latest, which it skipped.
+//! The check fails at the `PollReturned` event at which a consumer reaches the end of the committed log, if the consumer missed the
+//! latest record of some key.
 //!
-//! A consumer starts with no values where its position is set: at first, after a seek or a reset, after a restart or for another
-//! owner. Records before that position are not required.
+//! A consumer starts with no values whenever its position is set: at startup, after a seek or an offset reset, or when the
+//! partition changes owner. Records before that position are not required.
 //!
-//! Invariant: a key counts as wrong if the latest record below the consumer's position was not read by it, unless both that record
-//! and the one that it has are tombstones. A record costs nothing while none was skipped.
+//! Invariant: a key is stale if the consumer did not read the key's latest record below its position, unless both the missed record
+//! and the last record that it read are tombstones. Records cost nothing to track until the consumer skips a record.
 //!
-//! Not exercised: no consumer reached the end of a compacted topic.
+//! The check is not exercised if no consumer reached the end of a compacted topic.
 
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
@@ -28,21 +28,21 @@ use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 
-/// A key for which a consumer does not have the latest record.
+/// The state of a key whose latest record the consumer missed.
 #[derive(Clone, Copy, Debug)]
 struct MissedRecord {
-    /// The record that it has; `None` if it has none.
+    /// The offset of the last record that the consumer read for the key, or `None` if it read no such record.
     present: Option<Offset>,
-    /// The latest record, which it skipped.
+    /// The offset of the key's latest record, which the consumer missed.
     missing: Offset,
 }
 
-/// The records that a consumer read of a partition.
+/// The records that a consumer has read from a partition.
 #[derive(Clone, Debug, Default)]
 struct KeyReader {
     from: Offset,
     next: Offset,
-    /// The records that it skipped.
+    /// The offsets that the consumer skipped.
     gaps: Ranges,
     wrong: SortedMap<NonZeroU64, MissedRecord>,
 }
@@ -54,7 +54,7 @@ pub(in super::super) struct ReaderUpToDate {
 }
 
 impl ReaderUpToDate {
-    /// After `PollReturned` of a compacted topic.
+    /// Checks a `PollReturned` event for a compacted topic.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, chains: &Chains, poll: &PollFacts) {
         let Some(reader) = self.readers.get_mut(&(ctx.event.process, poll.partition)) else { return };
         for record in &poll.records {
@@ -62,7 +62,7 @@ impl ReaderUpToDate {
             reader.take(ledger, record.offset);
         }
         reader.pass(ledger, chains, poll.position);
-        // Before the end the latest value of a key may still come.
+        // Until the consumer reaches the end, it may still receive the latest value of a key.
         if poll.position < poll.high_watermark || self.finding.is_violated() {
             return;
         }
@@ -77,9 +77,9 @@ impl ReaderUpToDate {
 impl Check for ReaderUpToDate {
     const CLAIM: Claim = Claim {
         name: "reader-up-to-date",
-        sentence: "A consumer that has read to the end has the latest value of every key (advisory: tombstones are deleted after a while).",
-        needs: "ends of compacted topics reached",
-        unexercised: "no reader reached the end of a compacted topic",
+        sentence: "A consumer at the end of a compacted topic has the latest value of every key (advisory: tombstones expire).",
+        needs: "reads to the end of a compacted topic",
+        unexercised: "no consumer reached the end of a compacted topic",
         advisory: true,
     };
 
@@ -94,13 +94,13 @@ impl Check for ReaderUpToDate {
                 self.readers.insert((consumer, *partition), KeyReader { from: *offset, next: *offset, ..KeyReader::default() });
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                // Topics that are not compacted have no chains.
+                // Only compacted topics have key chains.
                 let known = shared.ledger.partition(poll.partition).zip(shared.keeping.chains(poll.partition));
                 if let Some((ledger, chains)) = known {
                     self.judge(ctx, ledger, chains, poll);
                 }
             }
-            // The next owner starts without values.
+            // The partition's next owner starts with no values.
             Fact::Client(
                 ClientFact::PartitionsAssigned { partitions, .. }
                 | ClientFact::PartitionsRevoked { partitions, .. }
@@ -128,7 +128,7 @@ impl Check for ReaderUpToDate {
 }
 
 impl KeyReader {
-    /// The next record that it reads is at `to` or later: all from its position up to there is skipped.
+    /// Marks all offsets from the consumer's position up to `to` (exclusive) as skipped.
     fn pass(&mut self, ledger: &PartitionLedger, chains: &Chains, to: Offset) {
         for missing in (self.next.0..to.0).map(Offset) {
             self.gaps.insert(missing);
@@ -137,7 +137,7 @@ impl KeyReader {
         self.next = self.next.max(to);
     }
 
-    /// It reads this record.
+    /// Marks the record at `offset` as read.
     fn take(&mut self, ledger: &PartitionLedger, offset: Offset) {
         self.next = self.next.max(offset.next());
         if let Some(key) = ledger.committed(offset).filter(|_| !self.wrong.is_empty()).and_then(|entry| entry.key) {
@@ -146,10 +146,10 @@ impl KeyReader {
     }
 
     fn miss(&mut self, ledger: &PartitionLedger, chains: &Chains, missing: Offset) {
-        // A marker or an aborted record is no value of a key.
+        // Transaction markers and aborted records do not set a key's value.
         let Some(entry) = ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing)) else { return };
         let Some(key) = entry.key else { return };
-        // If an earlier one was skipped too, it was examined then.
+        // If an earlier record with this key was also skipped, reuse the result from that record.
         let known = self.wrong.get(&key).and_then(|wrong| wrong.present);
         let was_given = |offset: &Offset| *offset >= self.from && !self.gaps.contains(*offset);
         let present = chains.before(missing).filter(was_given).or(known);
@@ -165,13 +165,14 @@ impl KeyReader {
 impl MissedRecord {
     fn words(&self, ctx: CheckContext<'_>, ledger: &PartitionLedger) -> String {
         let is_tombstone = ledger.committed(self.missing).is_some_and(|entry| entry.is_tombstone);
-        let what = if is_tombstone { "was deleted" } else { "got a value" };
+        let what = if is_tombstone { "deleted" } else { "set" };
         let goes_by = match self.present {
-            Some(present) => format!("has record {present} for its key"),
-            None => "has no record of its key".to_owned(),
+            Some(present) => format!("still has the stale record from offset {present}"),
+            None => "has no value for that key".to_owned(),
         };
         let name = ctx.names.process(ctx.event.process);
         let place = ctx.names.place(ledger.partition, self.missing);
-        format!("{name} has read to the end and {goes_by}; the key {what} at {place}, which was removed before {name} read there")
+        format!("{name} missed the record at {place}, which {what} a key but was removed before {name} read it; {name} \
+         reached the end and {goes_by}")
     }
 }

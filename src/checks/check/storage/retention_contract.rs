@@ -1,21 +1,26 @@
-//! `retention-contract`: a segment is deleted only when it is due, and soon after.
+//! `retention-contract`: a broker deletes a segment only when retention allows it, and then does so promptly.
 //!
-//! Promises, for each replica by its own wall clock and its records' timestamps: the oldest segment is deleted, as a whole, if its
-//! latest record is older than `retention.ms`, or the log still has `retention.bytes` without it, or the log start is behind it;
-//! never at or above the high watermark, and by age or size only where `cleanup.policy` has `delete`. A due segment is deleted
-//! within two retention checks of a live broker whose clock runs. (Where a log is compacted as well, its cleaner deletes: how late
-//! is not judged.)
+//! Each replica applies retention using its own wall clock and the record timestamps. The oldest segment becomes eligible for
+//! deletion, as a whole, in any of these cases:
 //!
-//! Violated: at the `SegmentDeleted` that the broker's configuration does not allow; or at the first event at which the oldest
-//! segment of a live broker has been due for longer than two retention checks take. No companions.
+//! * The segment's newest record is older than `retention.ms`.
+//! * The log would still hold at least `retention.bytes` without the segment.
+//! * The log start offset has passed the segment.
 //!
-//! Reported without a violation: segments that are deleted too early or too late by true time. A clock that runs ahead deletes
-//! young records, a timestamp in the future keeps old ones, and both are Kafka's rule.
+//! The first two cases apply only if `cleanup.policy` includes `delete`. A broker must never delete records at or above the high
+//! watermark. A live broker with a running clock must delete an eligible segment within two retention checks. The deadline is not
+//! checked for logs that are also compacted, because the log cleaner deletes their segments.
 //!
-//! Where retention uses the times of files (`retention-by-record-time = off`), it is judged by record timestamps all the same. A
-//! cleaned segment may have lost its latest record: then the age that the broker reports counts.
+//! The check fails at a `SegmentDeleted` event that the broker's configuration does not allow, or at the first event after an
+//! eligible segment has missed the deadline. No other check detects these errors.
 //!
-//! Not exercised: no segment was deleted or due.
+//! Segments that are deleted too early or too late in true simulated time are reported but are not violations. In Kafka, a fast
+//! clock deletes recent records, and a future timestamp keeps old records.
+//!
+//! Even when retention uses file modification times (`retention-by-record-time = off`), the check uses record timestamps.
+//! Compaction may have removed a segment's newest record, so the check uses the age that the broker reports for compacted segments.
+//!
+//! The check is not exercised if no segment was deleted or became eligible for deletion.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -39,18 +44,19 @@ pub(in super::super) struct RetentionContract {
     overdue: Overdue,
     finding: Finding,
     surprise: Option<String>,
-    /// Segments that were deleted by age too early, and too late, by true time.
+    /// The number of segments that time-based retention deleted too early (`early`) or too late (`late`) in true simulated time.
     early: u64,
     late: u64,
 }
 
 impl RetentionContract {
-    /// After a `SegmentDeleted`. Returns the timing by true time, for a segment deleted by age.
+    /// Checks a `SegmentDeleted` event. For time-based retention, returns whether the deletion was early, on time or late in true
+    /// simulated time.
     fn judge(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, facts: &RetentionFacts) -> Option<Timing> {
         let keeping = &shared.keeping;
         let key = (ctx.event.process, facts.partition);
         let shelf = self.shelves.entry(key).or_default();
-        // Before the segment is removed from the shelf: the size of the whole log decides whether it was due.
+        // Read the sizes before removing the segment, because eligibility depends on the size of the whole log.
         let (segment, size, first) = (shelf.segment(facts.base, facts.end), shelf.size(), shelf.first());
         shelf.delete(facts.end);
         self.overdue.forget(ctx.event.process, facts.partition);
@@ -65,7 +71,8 @@ impl RetentionContract {
         let found = DeletedSegment { facts, segment, size, first, wall, start, high_watermark };
         let kept = rules.peek().map(|config| config.retention_ms);
         let what = found.out_of_order().or_else(|| {
-            // The broker may use any of these versions of the configuration: one that allows the deletion is enough.
+            // The broker may be using any of these configuration versions, so the deletion is valid if at least one version allows
+            // it.
             let refusals: Option<Vec<String>> = rules.map(|config| found.refusal(config)).collect();
             refusals.and_then(|mut refusals| refusals.pop())
         });
@@ -78,10 +85,10 @@ impl RetentionContract {
         found.timing(ctx, kept, self.overdue.patience)
     }
 
-    /// Examines the oldest segment of every log whose broker is up. By now each has had more than one retention check since the last time.
+    /// Checks whether the oldest segment of any log on a running broker has missed its deletion deadline.
     fn look(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
         let keeping = &shared.keeping;
-        // A broker that has not heard what it replicates knows no high watermark, and deletes nothing.
+        // A broker that has not received its replica assignment has no high watermark and deletes nothing.
         let replica_of = |process: ProcessId, partition: TopicPartition| {
             let copy = shared.ledger.partition(partition)?.copy(process).filter(|copy| !copy.is_offline && copy.has_role)?;
             shared.live.is_at_work(process).then(|| (copy.high_watermark, shared.live.applied(process)))
@@ -91,7 +98,7 @@ impl RetentionContract {
         for ((process, partition), shelf) in &self.shelves {
             let Some((high_watermark, applied)) = replica_of(*process, *partition) else { continue };
             let Some(segment) = shelf.oldest().filter(|segment| segment.end <= high_watermark) else {
-                self.overdue.forget(*process, *partition); // what was due before has grown beyond the high watermark
+                self.overdue.forget(*process, *partition); // A previously eligible segment may have grown past the high watermark.
                 continue;
             };
             let wall = keeping.clocks.wall(*process, ctx.event.at);
@@ -103,7 +110,7 @@ impl RetentionContract {
                 continue;
             }
             self.finding.judge();
-            // Retention checks run by the broker's clock, which may be slow.
+            // Retention checks are scheduled by the broker's clock, which may run slow.
             let patience = keeping.clocks.true_span(*process, self.overdue.patience.0);
             let since = self.overdue.due_since(*process, *partition, segment.base, ctx.event.at);
             if ctx.event.at.since(since).0 > patience {
@@ -111,7 +118,7 @@ impl RetentionContract {
             }
         }
         if let Some((process, partition, segment, since)) = wrong {
-            let what = format!("it has been due since {since} at least, but still exists");
+            let what = format!("still exists, although it has been eligible for deletion since {since} or earlier");
             self.violate(ctx, process, Place::new(partition, segment.base), &what);
         }
     }
@@ -127,7 +134,7 @@ impl RetentionContract {
 
     fn violate(&mut self, ctx: CheckContext<'_>, process: ProcessId, segment: Place, what: &str) {
         let (partition, name) = (ctx.names.partition(segment.partition), ctx.names.process(process));
-        let detail = format!("{partition}: the segment at {} of {name}: {what}", segment.offset);
+        let detail = format!("the segment at offset {} of {partition} on {name} {what}", segment.offset);
         self.finding.violate(ctx, Some(segment), detail);
     }
 }
@@ -135,9 +142,10 @@ impl RetentionContract {
 impl Check for RetentionContract {
     const CLAIM: Claim = Claim {
         name: "retention-contract",
-        sentence: "A segment is deleted only when it is due by its broker's clock, and then within two retention checks.",
-        needs: "segments deleted or due",
-        unexercised: "no segment was deleted or due",
+        sentence: "A broker deletes a segment only after it exceeds retention by the broker's clock, and within two retention \
+         checks.",
+        needs: "segments deleted or eligible for deletion",
+        unexercised: "no segment was deleted or became eligible for deletion",
         advisory: false,
     };
 
@@ -145,7 +153,7 @@ impl Check for RetentionContract {
         Self { overdue: Overdue::new(promises.retention_patience), ..Self::default() }
     }
 
-    /// Any event may come after the time for the next examination.
+    /// Returns true for all events, because the next scan can become due at any event.
     fn precedes(_fact: &Fact) -> bool {
         true
     }
@@ -171,13 +179,13 @@ impl Check for RetentionContract {
                 Some(Timing::InTime) | None => {}
             },
             Fact::Log(LogFact::SegmentCleaned { cleaned }) => self.shelf(ctx, cleaned.partition).clean(cleaned),
-            // A fenced log is not looked after any more in this life.
+            // The broker does not apply retention to a fenced log until it restarts.
             Fact::Log(LogFact::LogFenced { partition, .. }) => self.forget(process, *partition),
             Fact::World(WorldFact::DiskReplaced { .. }) => {
                 self.shelves.retain(|(of, _), _| *of != process);
                 self.overdue.begin_anew(process);
             }
-            // Earlier examinations do not count for a broker that was away, or has another clock.
+            // Earlier scans do not count if the broker was down or paused, or if its clock has changed.
             Fact::World(
                 WorldFact::ProcessStarted { .. }
                 | WorldFact::ProcessResumed {}
@@ -218,18 +226,18 @@ impl Check for RetentionContract {
     }
 }
 
-/// The age of a deleted segment by true time, compared with `retention.ms`.
+/// The true age of a deleted segment relative to `retention.ms`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Timing {
-    /// Younger than that.
+    /// The segment was younger than `retention.ms`.
     Early,
-    /// Older by at most the time between retention checks.
+    /// The segment exceeded `retention.ms` by at most the time allowed for retention checks.
     InTime,
-    /// Older than that.
+    /// The segment exceeded `retention.ms` by more than the time allowed for retention checks.
     Late,
 }
 
-/// A deleted segment, with its log and configuration.
+/// A deleted segment, together with the state of its log at the time of deletion.
 struct DeletedSegment<'a> {
     facts: &'a RetentionFacts,
     segment: Option<ShelfSegment>,
@@ -241,48 +249,51 @@ struct DeletedSegment<'a> {
 }
 
 impl DeletedSegment<'_> {
-    /// A violation whatever the configuration is.
+    /// Describes why the deletion is invalid under every configuration, or returns `None`.
     fn out_of_order(&self) -> Option<String> {
         if let Some(first) = self.first.filter(|first| *first < self.facts.base) {
-            return Some(format!("it was deleted before older records, from {first} on"));
+            return Some(format!("was deleted before the older records that start at offset {first}"));
         }
-        (self.facts.end > self.high_watermark).then(|| format!("it was deleted, but the high watermark is {}", self.high_watermark))
+        (self.facts.end > self.high_watermark).then(|| format!("was deleted, although it extends past the high watermark ({})", self.high_watermark))
     }
 
-    /// A violation of this configuration.
+    /// Describes why `config` does not allow the deletion, or returns `None` if the deletion is allowed.
     fn refusal(&self, config: &TopicConfig) -> Option<String> {
         let is_deleting = config.cleanup_policy.delete;
         match self.facts.why {
-            // DeleteRecords (KIP-107) moved the log start: what is below it goes under every cleanup.policy.
+            // DeleteRecords (KIP-107) moved the log start offset, and segments below that offset are deleted under any
+            // `cleanup.policy`.
             RetentionReason::BelowLogStart => (self.facts.end > self.start)
-                .then(|| format!("it was deleted as below the log start offset, which is {}", self.start)),
+                .then(|| format!("was deleted for being below the log start offset, but it extends past that offset ({})", self.start)),
             RetentionReason::Time | RetentionReason::Size if !is_deleting => {
-                Some("it was deleted, but cleanup.policy is not delete".to_owned())
+                Some("was deleted, although cleanup.policy does not include delete".to_owned())
             }
             RetentionReason::Time => {
                 let youngest = self.youngest();
                 let is_due = is_older(youngest, config, Timestamp(self.wall.0.saturating_add(1)));
                 let (age, kept) = (self.wall.0.saturating_sub(youngest.0), config.retention_ms);
-                (!is_due).then(|| format!("it was deleted at an age of {age} ms by its broker's clock, but retention.ms is {kept}"))
+                (!is_due).then(|| format!("was deleted when it was {age} ms old by the broker's clock, but retention.ms is {kept}"))
             }
             RetentionReason::Size => {
                 let gone = self.segment.map_or(self.facts.size, |segment| segment.size);
                 let size = if self.segment.is_some() { self.size } else { self.facts.log_size };
                 (!is_too_large(gone, size, config)).then(|| {
-                    format!("it was deleted with {gone} of {size} bytes, but retention.bytes is {:?}", config.retention_bytes.0)
+                    format!("was deleted when it held {gone} of the log's {size} bytes, but retention.bytes is {:?}", config.retention_bytes.0)
                 })
             }
         }
     }
 
-    /// Its age and the configured time. `None` for a cleaned segment, whose records have no common age.
+    /// Compares the segment's true age with the configured retention. Returns `None` for a compacted segment, whose records have no
+    /// common age.
     fn timing(&self, ctx: CheckContext<'_>, kept: Duration, patience: Duration) -> Option<Timing> {
         let age = ctx.event.at.since(self.segment.filter(|segment| !segment.is_sparse)?.written);
         let timing = if age < kept { Timing::Early } else { Timing::InTime };
         Some(if age.0.saturating_sub(kept.0) > patience.0 { Timing::Late } else { timing })
     }
 
-    /// Its largest timestamp: the reported one if no record has any, or the cleaner may have removed the record that had it.
+    /// Returns the segment's largest timestamp. Falls back to the value that the broker reported if no record has a timestamp or if
+    /// compaction may have removed the newest record.
     fn youngest(&self) -> Timestamp {
         let known = self.segment.filter(|segment| !segment.is_sparse).and_then(|segment| segment.largest);
         known.unwrap_or(self.facts.largest_timestamp)
@@ -291,31 +302,31 @@ impl DeletedSegment<'_> {
 
 fn is_older(youngest: Timestamp, config: &TopicConfig, wall: Timestamp) -> bool {
     let kept = i64::try_from(config.retention_ms.as_millis()).unwrap_or(i64::MAX);
-    // `retention.ms=-1` keeps records for ever.
+    // `retention.ms=-1` keeps records forever.
     config.retention_ms != Duration::MAX && wall.0.saturating_sub(youngest.0) > kept
 }
 
 fn is_too_large(segment: u64, log: u64, config: &TopicConfig) -> bool {
-    // A segment goes only if the rest of the log still has `retention.bytes`, as in
+    // A segment is deleted only if the rest of the log still holds `retention.bytes`, as in
     // `UnifiedLog.deleteRetentionSizeBreachedSegments`.
     config.retention_bytes.0.is_some_and(|limit| log.saturating_sub(segment) >= limit)
 }
 
-/// Whether the oldest segment must be deleted.
+/// Returns whether the oldest segment must be deleted.
 fn is_due(config: &TopicConfig, segment: &ShelfSegment, size: u64, wall: Timestamp) -> bool {
     let is_old = segment.largest.is_some_and(|largest| is_older(largest, config, wall));
     config.cleanup_policy.delete && !config.cleanup_policy.compact && (is_old || is_too_large(segment.size, size, config))
 }
 
-/// The report of a segment that was deleted before `retention.ms` by true time.
+/// Describes a segment that was deleted before `retention.ms` had passed in true simulated time.
 fn too_young(ctx: CheckContext<'_>, kept: Duration, found: &DeletedSegment<'_>) -> Option<String> {
     let age = ctx.event.at.since(found.segment?.written);
     let kept = Some(kept).filter(|kept| age < *kept)?;
     let what = ctx.names.place(found.facts.partition, found.facts.base);
-    Some(format!("by true time the segment at {what} was deleted at an age of {age}, but retention.ms is {kept}"))
+    Some(format!("the segment at {what} was deleted when its true age was only {age}, but retention.ms is {kept}"))
 }
 
-/// The report of a segment that exists much longer than `retention.ms` by true time.
+/// Describes a segment that has existed for more than twice `retention.ms` in true simulated time.
 fn too_old(
     ctx: CheckContext<'_>,
     keeping: &Keeping,
@@ -328,6 +339,6 @@ fn too_old(
     let age = ctx.event.at.since(segment.written);
     (age.0 > kept.0.saturating_mul(2)).then(|| {
         let what = ctx.names.place(partition, segment.base);
-        format!("by true time the segment at {what} is {age} old and still exists, but retention.ms is {kept}")
+        format!("the segment at {what} still exists although its true age is {age} and retention.ms is {kept}")
     })
 }

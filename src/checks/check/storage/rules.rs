@@ -1,14 +1,13 @@
-//! The configuration of topics over time, and which of its versions a broker may use.
+//! Tracks each topic's configuration history and the versions that a broker may be using.
 //!
-//! A change has an event when it is committed; a broker uses it when it has applied the metadata so far. Until it has applied more
-//! than was committed then, it may use the old version or the new one.
+//! The event for a configuration change is emitted when the change is committed, but a broker uses the change only after applying
+//! that part of the metadata log. Until the broker has applied more metadata than was committed at the time of the event, it may
+//! use either the old or the new version.
 //!
-//! Invariant: old versions are kept, since a broker may be cut off for ever: callers say how far the broker has applied the
-//! metadata.
+//! Invariant: old versions are never discarded, because a broker may be disconnected forever. Callers pass the metadata offset that
+//! the broker has applied.
 //!
-//! Called by: the checks of retention and compaction.
-//!
-//! Not modelled: a default for a single broker. Once one is set, no topic is judged.
+//! Per-broker defaults are not modeled. Once a per-broker default is set, no topic is checked.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -16,14 +15,14 @@ use tribunal_model::config::{Lookup, Owner, TopicConfig};
 use tribunal_model::event::{ConfigFacts, TopicFacts};
 use tribunal_model::ids::{Offset, TopicId};
 
-/// The resource name of all brokers.
+/// The resource name for cluster-wide broker settings.
 const CLUSTER: &str = "cluster";
 
-/// A configuration, and from when on every broker uses it.
+/// A topic configuration and the metadata offset after which every broker uses it.
 #[derive(Clone, Debug)]
 struct ConfigVersion {
     config: TopicConfig,
-    /// A broker that has applied more of the metadata than this uses it.
+    /// A broker that has applied the metadata log past this offset is certain to have this version.
     known_after: Offset,
 }
 
@@ -35,25 +34,25 @@ struct ConfigHistory {
     versions: Vec<ConfigVersion>,
 }
 
-/// All topics by name. A topic that is created again replaces the old one.
+/// The configuration histories of all topics, keyed by name. A recreated topic replaces the deleted topic.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ConfigHistories {
-    /// From the servers' files; `None` when topics cannot be judged any more.
+    /// The defaults from the brokers' static configuration, or `None` if topics can no longer be checked.
     file: Option<TopicConfig>,
-    /// The settings for all brokers, by the servers' keys.
+    /// The cluster-wide dynamic settings, keyed by broker configuration name.
     cluster: SortedMap<String, String>,
     names: SortedMap<TopicId, String>,
     topics: SortedMap<String, ConfigHistory>,
 }
 
 impl ConfigHistories {
-    /// With the defaults of the servers' files.
+    /// Creates an empty history with the defaults from the brokers' static configuration.
     pub(super) fn new(defaults: &TopicConfig) -> Self {
         Self { file: Some(defaults.clone()), ..Self::default() }
     }
 
     pub(super) fn create(&mut self, facts: &TopicFacts) {
-        // A new controller may report a topic again: its configuration has no new beginning then.
+        // A new controller may report an existing topic again, which must not reset the topic's configuration history.
         if self.names.contains_key(&facts.id) {
             return;
         }
@@ -64,7 +63,8 @@ impl ConfigHistories {
         self.topics.insert(facts.name.clone(), topic);
     }
 
-    /// A configuration changed while the metadata was committed up to `committed`. Returns the topics concerned.
+    /// Applies a configuration change that was reported when the committed metadata ended at `committed`. Returns the affected
+    /// topics.
     pub(super) fn change(&mut self, change: &ConfigFacts, committed: Offset) -> Vec<TopicId> {
         let Some(defaults) = self.defaults() else { return Vec::new() };
         if let Some(topic) = self.topics.get_mut(&change.resource) {
@@ -93,14 +93,14 @@ impl ConfigHistories {
             if let Lookup::TopicDefault(synonym) = Owner::Broker.lookup(key) {
                 let units = value.parse::<u64>().ok().filter(|_| synonym.factor > 1);
                 let scaled = units.map(|units| units.saturating_mul(synonym.factor).to_string());
-                // Invalid values were refused, so there is no event for them.
+                // Invalid values are rejected before an event is emitted, so the error can be ignored.
                 let _ = config.set(synonym.topic, scaled.as_deref().unwrap_or(value));
             }
         }
         Some(config)
     }
 
-    /// The versions that a broker which has applied the metadata up to `applied` may use, oldest first.
+    /// Returns the versions that a broker may be using if it has applied the metadata up to `applied`, oldest first.
     pub(super) fn of(&self, topic: TopicId, applied: Offset) -> impl Iterator<Item = &TopicConfig> {
         let topic = self.names.get(&topic).and_then(|name| self.topics.get(name)).filter(|known| known.id == topic);
         let versions = topic.map_or(&[][..], |topic| topic.versions.as_slice());
@@ -108,7 +108,7 @@ impl ConfigHistories {
         versions.iter().skip(sure.unwrap_or_default()).map(|version| &version.config)
     }
 
-    /// The current version of the controller.
+    /// Returns the controller's current version of the topic's configuration.
     pub(super) fn now(&self, topic: TopicId) -> Option<&TopicConfig> {
         let topic = self.names.get(&topic).and_then(|name| self.topics.get(name)).filter(|known| known.id == topic)?;
         topic.versions.last().map(|version| &version.config)
@@ -119,7 +119,7 @@ impl ConfigHistory {
     fn change(&mut self, defaults: &TopicConfig, known_after: Offset) {
         let mut config = defaults.clone();
         for (key, value) in &self.own {
-            // Keys without effect here were accepted and set nothing.
+            // Keys that the simulator accepts but ignores leave the configuration unchanged.
             let _ = config.set(key, value);
         }
         if self.versions.last().is_none_or(|last| last.config != config) {

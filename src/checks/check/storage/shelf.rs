@@ -1,9 +1,10 @@
-//! One replica's log as retention sees it: its segments with their sizes and ages.
+//! Tracks the sizes and ages of one replica's log segments for `retention-contract`.
 //!
-//! Invariant: batches are in offset order; `bases` are the first offsets of segments, the first of them at or below the first
-//! batch. An unknown boundary makes a segment look younger and larger than it is, so that nothing counts as due by mistake.
+//! Invariant: batches are in offset order. `bases` holds the base offsets of the segments, and the first base offset is at or below
+//! the first batch. An unknown segment boundary makes a segment look newer and larger than it is, so a segment is never wrongly
+//! considered eligible for deletion.
 //!
-//! Called by: `retention-contract`. An event costs the batches that it adds or removes.
+//! The cost of an event is proportional to the number of batches that it adds or removes.
 
 use std::collections::VecDeque;
 
@@ -11,36 +12,36 @@ use tribunal_model::event::{BatchFacts, CleanedFacts, RecoveryFacts};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Instant, Timestamp};
 
-/// Offsets with one size and one age: a record batch, or what a cleaning left of adjacent segments.
+/// A range of offsets with a single size and age. A range is either a record batch or the result of compacting adjacent segments.
 #[derive(Clone, Copy, Debug)]
 struct StoredRange {
     base: Offset,
     end: Offset,
     size: u64,
-    /// The largest timestamp.
+    /// The largest timestamp in the range.
     largest: Timestamp,
-    /// The cleaner may have removed records, so that all may be older.
+    /// Whether compaction may have removed records, in which case all remaining records may be older than `largest`.
     is_sparse: bool,
-    /// When it was appended here.
+    /// The time at which this replica appended the range.
     written: Instant,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ShelfSegment {
-    /// The first offset (included).
+    /// The segment's base offset.
     pub(super) base: Offset,
-    /// The end offset (excluded).
+    /// The segment's end offset (exclusive).
     pub(super) end: Offset,
     pub(super) size: u64,
-    /// The largest timestamp; `None` if no record has one.
+    /// The largest timestamp, or `None` if no record has a timestamp.
     pub(super) largest: Option<Timestamp>,
-    /// Whether the cleaner may have removed the record that had it.
+    /// Whether compaction may have removed the record with the largest timestamp.
     pub(super) is_sparse: bool,
-    /// When its last batch was appended.
+    /// The time at which the segment's last batch was appended.
     pub(super) written: Instant,
 }
 
-/// The log segments of one replica, without their records: what `retention.ms` and `retention.bytes` are compared with.
+/// The sizes and ages of one replica's log segments, which are compared with `retention.bytes` and `retention.ms`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shelf {
     ranges: VecDeque<StoredRange>,
@@ -57,7 +58,7 @@ impl Shelf {
         }
         self.size += size;
         let end = batch.last.next();
-        // A compacted batch keeps its first and last offset, so the removed records show as missing ones.
+        // A compacted batch keeps its first and last offsets, so removed records appear as missing offsets.
         let is_sparse = end.since(batch.base) > batch.records.len() as u64;
         self.ranges.push_back(StoredRange { base: batch.base, end, size, largest, is_sparse, written });
     }
@@ -73,7 +74,7 @@ impl Shelf {
         while self.bases.len() > 1 && self.bases.pop_back_if(|base| *base > to).is_some() {}
     }
 
-    /// Removes the segments entirely below `start`, except the last.
+    /// Removes the segments that lie entirely below `start`, but always keeps the last segment.
     pub(super) fn begin_at(&mut self, start: Offset) {
         while self.bases.get(1).is_some_and(|next| *next <= start) {
             self.bases.pop_front();
@@ -88,12 +89,12 @@ impl Shelf {
         self.begin_with_first_batch();
     }
 
-    /// Starts again, empty.
+    /// Resets the log to an empty log.
     pub(super) fn restart(&mut self) {
         *self = Self::default();
     }
 
-    /// Adjacent segments were replaced by one.
+    /// Replaces adjacent segments with the single segment that the log cleaner produced.
     pub(super) fn clean(&mut self, cleaned: &CleanedFacts) {
         let from = self.ranges.partition_point(|range| range.base < cleaned.base);
         let to = self.ranges.partition_point(|range| range.end <= cleaned.end).max(from);
@@ -116,12 +117,12 @@ impl Shelf {
         self.bases.retain(|base| *base <= cleaned.base || *base >= cleaned.end);
     }
 
-    /// The log was recovered.
+    /// Rebuilds the segments after log recovery.
     pub(super) fn recover(&mut self, recovery: &RecoveryFacts, now: Instant) {
         let old = std::mem::take(self);
         for batch in &recovery.batches {
             let index = old.ranges.partition_point(|range| range.end <= batch.base);
-            // A recovery does not make the records younger.
+            // Recovery does not reset the age of the records.
             let written = old.ranges.get(index).map_or(now, |range| range.written);
             self.write(batch, written);
         }
@@ -131,23 +132,23 @@ impl Shelf {
         self.begin_at(recovery.start);
     }
 
-    /// The size of the whole log in bytes.
+    /// Returns the size of the whole log in bytes.
     pub(super) fn size(&self) -> u64 {
         self.size
     }
 
-    /// The first offset that has any batch.
+    /// Returns the base offset of the first batch.
     pub(super) fn first(&self) -> Option<Offset> {
         self.ranges.front().map(|range| range.base)
     }
 
-    /// The oldest segment; `None` if the log is empty.
+    /// Returns the oldest segment, or `None` if the log is empty.
     pub(super) fn oldest(&self) -> Option<ShelfSegment> {
         let end = self.bases.get(1).copied().or_else(|| self.ranges.back().map(|range| range.end))?;
         self.segment(self.bases.front().copied().or_else(|| self.first())?, end)
     }
 
-    /// The segment between two offsets; `None` if it has no batch.
+    /// Returns the segment between two offsets, or `None` if that range contains no batch.
     pub(super) fn segment(&self, base: Offset, end: Offset) -> Option<ShelfSegment> {
         let mut ranges = self.ranges.iter().skip_while(|range| range.end <= base).take_while(|range| range.base < end).peekable();
         ranges.peek()?;
@@ -161,7 +162,7 @@ impl Shelf {
         }))
     }
 
-    /// Drops the boundaries of segments that are unknown after the log started again.
+    /// Adds a segment boundary at the first batch if no known segment starts at or before that batch.
     fn begin_with_first_batch(&mut self) {
         let is_before = |first: &Offset| self.bases.front().is_none_or(|base| first < base);
         if let Some(first) = self.first().filter(is_before) {

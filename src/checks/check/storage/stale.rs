@@ -1,10 +1,8 @@
-//! The keys whose latest record in one replica's log is older than in the committed log: the newer record was cleaned away
-//! elsewhere before the replica fetched it.
+//! Tracks the keys for which one replica's log has an outdated value. A key becomes stale when compaction removes the newer record
+//! on other replicas before this replica fetches it.
 //!
-//! Invariant: a key is listed if the latest record of it that counts as held by the log is missing (a gap), and the log has an
-//! earlier one; unless both are tombstones.
-//!
-//! Called by: `compaction-contract`.
+//! Invariant: a key is listed if its latest record is missing from the log and the log has an earlier record with that key, unless
+//! both records are tombstones.
 
 use std::num::NonZeroU64;
 use tribunal_model::sorted::SortedMap;
@@ -15,14 +13,14 @@ use crate::check::shared::log_copy::{LogCopy, key_of};
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::Offset;
 
-/// A key with an old value in the log.
+/// A key that has an outdated value in the log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StaleKey {
-    /// The record in the log.
+    /// The offset of the outdated record in the log.
     pub(super) present: Offset,
-    /// The newer one that is missing.
+    /// The offset of the newer record that is missing.
     pub(super) missing: Offset,
-    /// A still newer one in the log, which corrects it.
+    /// The offset of an even newer record in the log that supersedes the outdated value.
     cured_at: Option<Offset>,
 }
 
@@ -31,7 +29,7 @@ pub(super) struct StaleKey {
 pub(super) struct Stale(SortedMap<NonZeroU64, StaleKey>);
 
 impl Stale {
-    /// After an append: `filled` are the offsets that were missing before and in the batch.
+    /// Updates the stale keys after an append. `filled` lists the missing offsets before and within the batch.
     pub(super) fn write(
         &mut self,
         ledger: &PartitionLedger,
@@ -55,12 +53,12 @@ impl Stale {
         gaps.for_each(|gap| self.miss(ledger, copy, chains, gap));
     }
 
-    /// A committed record is missing.
+    /// Handles a committed record that is missing from the log.
     fn miss(&mut self, ledger: &PartitionLedger, copy: &LogCopy, chains: &Chains, missing: Offset) {
-        // An aborted record is no value of its key.
+        // An aborted record does not set a key's value.
         let Some(entry) = ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing)) else { return };
         let Some(key) = entry.key else { return };
-        // If an earlier one is missing too, it was examined then.
+        // If an earlier record with this key is also missing, reuse the result from that record.
         let known = self.0.get(&key).filter(|wrong| wrong.cured_at.is_none()).map(|wrong| wrong.present);
         let is_there = |offset: &Offset| *offset >= copy.start && !copy.gaps.contains(*offset);
         let Some(present) = chains.before(missing).filter(is_there).or(known) else { return };
@@ -72,7 +70,7 @@ impl Stale {
         }
     }
 
-    /// The log was truncated.
+    /// Updates the stale keys after the log was truncated to `to`.
     pub(super) fn cut(&mut self, to: Offset) {
         self.0.retain(|_, wrong| wrong.missing < to);
         for wrong in self.0.values_mut() {
@@ -80,7 +78,7 @@ impl Stale {
         }
     }
 
-    /// The first stale key for a consumer that reads the log from `start`.
+    /// Returns the first stale key that a consumer would see when reading the log from `start`.
     pub(super) fn first(&self, start: Offset) -> Option<StaleKey> {
         let wrong = self.0.values().filter(|wrong| wrong.cured_at.is_none() && wrong.present >= start);
         wrong.copied().min_by_key(|wrong| wrong.present)

@@ -1,11 +1,11 @@
-//! `tombstone-horizon`: a batch's tombstone horizon never changes within one copy of a log.
+//! `tombstone-horizon`: a batch's delete horizon never changes on a replica.
 //!
-//! The first cleaning that keeps a tombstone writes into its batch when it may be deleted (KIP-534). A horizon that every cleaning
-//! moves keeps tombstones for as long as there is something to clean (KAFKA-8522).
+//! The first cleaning that retains a tombstone writes the delete horizon into the tombstone's batch (KIP-534). If every cleaning
+//! moved the horizon, tombstones would remain for as long as the log had records to clean (KAFKA-8522).
 //!
-//! Violated: at a `SegmentCleaned` that gives a horizon to a batch that has one already.
+//! The check fails at a `SegmentCleaned` event that sets a horizon on a batch that already has a horizon.
 //!
-//! Not exercised: no tombstone got a horizon.
+//! The check is not exercised if no delete horizon was set.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -18,7 +18,7 @@ use tribunal_model::time::Timestamp;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct TombstoneHorizon {
-    /// By copy of a log, the horizons in its batches, by base offset.
+    /// The delete horizons in each replica's log, keyed by the base offset of the batch.
     copies: SortedMap<(ProcessId, TopicPartition), SortedMap<Offset, Timestamp>>,
     finding: Finding,
 }
@@ -33,7 +33,7 @@ impl TombstoneHorizon {
             self.finding.judge();
             let Some(old) = copy.insert(*batch, *horizon) else { continue };
             let detail = format!(
-                "{} moved the horizon of the batch at {} from {} to {}",
+                "{} moved the delete horizon of the batch at {} from timestamp {} to {}",
                 ctx.names.process(ctx.event.process),
                 ctx.names.place(cleaned.partition, *batch),
                 old.0,
@@ -43,7 +43,7 @@ impl TombstoneHorizon {
         }
     }
 
-    /// The batches from `from` on are not the cleaned ones any more.
+    /// Discards the horizons of the batches at or after `from`, because those batches were removed or replaced.
     fn forget(&mut self, process: ProcessId, partition: TopicPartition, from: Offset) {
         if let Some(copy) = self.copies.get_mut(&(process, partition)) {
             copy.split_off(&from);
@@ -54,9 +54,9 @@ impl TombstoneHorizon {
 impl Check for TombstoneHorizon {
     const CLAIM: Claim = Claim {
         name: "tombstone-horizon",
-        sentence: "A batch's tombstone horizon never changes within one copy of a log.",
-        needs: "tombstone horizons written",
-        unexercised: "no tombstone horizon was written",
+        sentence: "Once a replica sets a batch's delete horizon, that horizon never changes.",
+        needs: "delete horizons written",
+        unexercised: "no delete horizon was written",
         advisory: false,
     };
 
@@ -72,9 +72,9 @@ impl Check for TombstoneHorizon {
             Fact::Log(LogFact::LogCreated { partition } | LogFact::LogDeleted { partition }) => {
                 self.forget(process, *partition, Offset::ZERO);
             }
-            // The segments from before the cleaning are back, and their batches have no horizon.
+            // The original segments were restored, and their batches have no delete horizon.
             Fact::Log(LogFact::SwapRecovered { partition, base, was_completed: false }) => self.forget(process, *partition, *base),
-            // A disk that lost or changed bytes may have a batch as it was before its cleaning.
+            // After data loss or corruption, the disk may hold a version of a batch from before it was cleaned.
             Fact::World(
                 WorldFact::DiskLost { .. }
                 | WorldFact::DiskReplaced { .. }

@@ -1,4 +1,4 @@
-//! The transactions as applications made them: which records were sent in each, and what the application was answered.
+//! The applications' view of their transactions, including the records sent in each transaction and the reported outcome.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -6,10 +6,10 @@ use super::log::Fate;
 use tribunal_model::event::{ClientFact, TransactionCall, TransactionalId};
 use tribunal_model::ids::{Digest, ProcessId, TopicPartition};
 
-/// What an application knows of the end of its transaction.
+/// The outcome of a transaction as reported to the application.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in super::super) enum KnownOutcome {
-    /// It has not ended, or its end was not answered.
+    /// The transaction is still open, or the call that ends it has not succeeded.
     #[default]
     Unknown,
     Committed,
@@ -19,10 +19,10 @@ pub(in super::super) enum KnownOutcome {
 #[derive(Clone, Debug)]
 pub(in super::super) struct ApplicationTransaction {
     pub(in super::super) id: TransactionalId,
-    /// Its number among those of its application, from 1.
+    /// The transaction's position among its application's transactions, starting at 1.
     pub(in super::super) number: u32,
     pub(in super::super) outcome: KnownOutcome,
-    /// Some record of it was committed, and some aborted.
+    /// Whether any record of the transaction was committed (`is_committed`) or aborted (`is_aborted`).
     pub(super) is_committed: bool,
     pub(super) is_aborted: bool,
 }
@@ -36,7 +36,7 @@ pub(in super::super) struct ApplicationTransactions {
 }
 
 impl ApplicationTransactions {
-    /// Applies a client's fact. Returns the transaction whose outcome it tells.
+    /// Applies a client event. Returns the transaction whose outcome the event reports, if any.
     pub(in super::super) fn apply(&mut self, process: ProcessId, fact: &ClientFact) -> Option<usize> {
         match fact {
             ClientFact::TransactionCalled { id, call: TransactionCall::Begin } => {
@@ -62,7 +62,8 @@ impl ApplicationTransactions {
                 self.of_record.entry((*partition, record.digest)).or_default().push(index);
                 None
             }
-            // It is of the same transaction there. An equal record of the next one must not be taken for it.
+            // A moved record still belongs to the same transaction. An identical record from the next transaction must not be
+            // mistaken for it.
             ClientFact::SendMoved { from, to, digest, .. } => {
                 let known = self.of_record.get(&(*from, *digest))?.clone();
                 self.of_record.entry((*to, *digest)).or_default().extend(known);
@@ -76,7 +77,8 @@ impl ApplicationTransactions {
         self.all.get(index)
     }
 
-    /// The transaction in which a record was sent; `None` if that is not certain, because equal records were sent elsewhere.
+    /// Returns the transaction in which a record was sent. Returns `None` if the transaction is unknown or if identical records
+    /// make it ambiguous.
     pub(in super::super) fn of(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
         match self.of_record.get(&(partition, digest)).map(Vec::as_slice) {
             Some([one]) => Some(*one),
@@ -84,7 +86,7 @@ impl ApplicationTransactions {
         }
     }
 
-    /// A record of a transaction was committed or aborted in its log.
+    /// Notes that one of the transaction's records was committed or aborted in a log.
     pub(in super::super) fn note(&mut self, index: usize, fate: Fate) {
         if let Some(transaction) = self.all.get_mut(index) {
             transaction.is_committed |= fate == Fate::Committed;

@@ -1,11 +1,11 @@
-//! `atomic-transactions`: a transaction takes effect in all its partitions, or in none.
+//! `atomic-transactions`: a transaction takes effect in all of its partitions or in none of them.
 //!
-//! Promises: when `commitTransaction` has returned, every record of the transaction is committed; after `abortTransaction` none is. If the
-//! application was not answered, it is one of the two for all of them.
+//! After `commitTransaction` returns, every record in the transaction must be committed. After `abortTransaction` returns, no
+//! record may be committed. If the application received no response, the records must be either all committed or all aborted.
 //!
-//! Violated: at the marker that ends a record otherwise, or at the return of the call.
+//! The check fails at the marker that gives a record the wrong outcome, or when the call returns.
 //!
-//! Not exercised: no transaction ended.
+//! The check is not exercised if no transaction ended.
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
@@ -19,14 +19,14 @@ pub(in super::super) struct AtomicTransactions {
 }
 
 impl AtomicTransactions {
-    /// A transaction has another state now.
+    /// Checks a transaction after its state has changed.
     fn judge(&mut self, ctx: CheckContext<'_>, applications: &ApplicationTransactions, index: usize, record: Option<Place>) {
         let Some(transaction) = applications.get(index) else { return };
         self.finding.judge();
         let wrong = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
-            (_, true, true) => "is committed in part, and aborted in part",
-            (KnownOutcome::Committed, _, true) => "was acknowledged as committed, and records of it are aborted",
-            (KnownOutcome::Aborted, true, _) => "was aborted by its application, and records of it are committed",
+            (_, true, true) => "was partly committed and partly aborted",
+            (KnownOutcome::Committed, _, true) => "was acknowledged as committed, but some of its records were aborted",
+            (KnownOutcome::Aborted, true, _) => "was aborted by the application, but some of its records were committed",
             _ => return,
         };
         let detail = format!("transaction {} of {} {wrong}", transaction.number, transaction.id);
@@ -37,8 +37,8 @@ impl AtomicTransactions {
 impl Check for AtomicTransactions {
     const CLAIM: Claim = Claim {
         name: "atomic-transactions",
-        sentence: "A transaction takes effect in all its partitions, or in none.",
-        needs: "ends of transactions and their records",
+        sentence: "A transaction takes effect in all of its partitions or in none of them.",
+        needs: "outcomes of transactions and of their records",
         unexercised: "no transaction ended",
         advisory: false,
     };

@@ -1,14 +1,15 @@
-//! `exactly-once`: each record that an application consumes has exactly one committed result.
+//! `exactly-once`: each input record produces exactly one committed output record.
 //!
-//! Promises: an application that reads, writes results and commits its offsets in one transaction (`commit = "transaction"`) has one
-//! committed result for every record below its group's committed offset, whatever crashes, pauses or changes hands in between.
+//! The guarantee applies to applications that write their output and commit their offsets in one transaction
+//! (`commit = "transaction"`). Every input record below the group's committed offset must have exactly one committed output record,
+//! despite crashes, pauses and rebalances.
 //!
-//! Violated: at the marker that commits a second result for a record; or at the end of the run, if a record below the committed offset has
-//! none.
+//! The check fails at the marker that commits a second output record for the same input. The check also fails at the end of the run
+//! if an input record below the committed offset has no output.
 //!
-//! Results that were written to a topic which is deleted are gone with it, and count as committed.
+//! Output records in a deleted topic are deleted with the topic and count as committed.
 //!
-//! Not exercised: no result was committed.
+//! The check is not exercised if no output record was committed.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -20,24 +21,24 @@ use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 
-/// A record, and the group that consumes it.
+/// An input record, identified by the consuming group, the partition and the offset.
 type Source = (GroupId, TopicPartition, Offset);
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ExactlyOnce {
-    /// The record of each result that is not stored yet.
+    /// The input record of each output record that has not been stored yet.
     sent: SortedMap<(ProcessId, SendId), Source>,
-    /// The record of each stored result.
+    /// The input record of each stored output record.
     stored: SortedMap<(TopicPartition, Offset), Source>,
-    /// The committed results of each record.
+    /// The committed output records of each input record.
     results: SortedMap<Source, Vec<Place>>,
-    /// How far each group has committed by transactions.
+    /// The offset that each group has committed for each partition.
     committed: SortedMap<(GroupId, TopicPartition), Offset>,
     finding: Finding,
 }
 
 impl ExactlyOnce {
-    /// A result was stored in a topic that is deleted: nobody will write its marker.
+    /// Exempts the output records in a deleted partition, because their transaction markers will never be written.
     fn excuse(&mut self, partition: TopicPartition) {
         let there = (partition, Offset::ZERO)..=(partition, Offset(u64::MAX));
         for (_, source) in self.stored.range(there) {
@@ -45,14 +46,14 @@ impl ExactlyOnce {
         }
     }
 
-    /// A transaction with these batches was committed.
+    /// Counts the output records in the batches of a committed transaction.
     fn commit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, ended: &[(Offset, Offset)]) {
         for offset in ended.iter().flat_map(|(base, last)| base.0..=last.0).map(Offset) {
             let Some(source) = self.stored.get(&(ledger.partition, offset)) else { continue };
             self.finding.judge();
             let (group, partition, of) = source;
             let results = self.results.entry(source.clone()).or_default();
-            // The marker may have been lost with its leader and written again.
+            // The marker may have been lost in a leader failure and then written again.
             if results.contains(&ledger.place(offset)) {
                 continue;
             }
@@ -61,7 +62,7 @@ impl ExactlyOnce {
                 let of = ctx.names.place(*partition, *of);
                 let (first, last) =
                     (ctx.names.place(first.partition, first.offset), ctx.names.place(second.partition, second.offset));
-                let detail = format!("{of} has two committed results of {group}, {first} and {last}");
+                let detail = format!("group {group} committed two output records for {of}, at {first} and {last}");
                 self.finding.violate(ctx, Some(*second), detail);
             }
         }
@@ -71,9 +72,9 @@ impl ExactlyOnce {
 impl Check for ExactlyOnce {
     const CLAIM: Claim = Claim {
         name: "exactly-once",
-        sentence: "Each record that is consumed and answered in transactions has exactly one committed result.",
-        needs: "committed results",
-        unexercised: "no result was committed in a transaction",
+        sentence: "Each record that is processed in a transaction produces exactly one committed output record.",
+        needs: "committed output records",
+        unexercised: "no output record was committed in a transaction",
         advisory: false,
     };
 
@@ -119,14 +120,14 @@ impl Check for ExactlyOnce {
             if !end.promises.exactly_once.contains(group.as_str()) {
                 continue;
             }
-            // The group may have begun in the middle of the log.
+            // The group may have started in the middle of the log.
             let source = |offset| (GroupId::clone(group), *partition, offset);
             let mut of_partition = self.results.range(source(Offset::ZERO)..source(*committed));
             let first = of_partition.next().map_or(*committed, |((_, _, offset), _)| *offset);
             let is_missing = |offset: &Offset| ledger.is_readable(*offset) && !self.results.contains_key(&source(*offset));
             if let Some(missing) = (first.0..committed.0).map(Offset).find(is_missing) {
                 let place = end.names.place(*partition, missing);
-                let detail = format!("{group} has committed {committed}, and {place} has no committed result");
+                let detail = format!("{place} has no committed output record, although group {group} committed offset {committed}");
                 self.finding.violate_at_end(ledger.place(missing), detail);
             }
         }

@@ -1,11 +1,11 @@
-//! `fenced-for-a-reason`: a transactional producer is fenced only by another one, by an operator, or when its transaction was ended.
+//! `fenced-for-a-reason`: a transactional producer is fenced only by another producer, by an operator or after a timeout.
 //!
-//! Promises: an application that is alone with its `transactional.id` and ends its transactions in time is never told that another one has
-//! taken its place. (One that asks for its id more than once may be fenced by its own late request, and is not judged.)
+//! An application that is the only user of its `transactional.id` and ends its transactions in time must never be fenced. A
+//! producer that sends InitProducerId more than once is exempt, because its own delayed request can fence it.
 //!
-//! Violated: at the `TransactionReturned` with PRODUCER_FENCED.
+//! The check fails at a `TransactionReturned` event with the error PRODUCER_FENCED.
 //!
-//! Not exercised: no producer had a transactional id.
+//! The check is not exercised if no producer had a transactional ID.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -20,13 +20,13 @@ use tribunal_model::ids::ProcessId;
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct FencedForAReason {
-    /// The process that began to use each id.
+    /// The process that last initialized each transactional ID.
     users: SortedMap<TransactionalId, ProcessId>,
-    /// The ids whose producers may be fenced.
+    /// The transactional IDs whose producers may legitimately be fenced.
     excused: SortedSet<TransactionalId>,
-    /// The producers that have asked for an id since they called `initTransactions`.
+    /// The producers that have sent an InitProducerId request since they called `initTransactions`.
     asking: SortedSet<ProcessId>,
-    /// An operator has ended transactions.
+    /// Whether an operator has terminated any transaction.
     has_operator: bool,
     finding: Finding,
 }
@@ -34,9 +34,9 @@ pub(in super::super) struct FencedForAReason {
 impl Check for FencedForAReason {
     const CLAIM: Claim = Claim {
         name: "fenced-for-a-reason",
-        sentence: "A transactional producer is fenced only by another one, by an operator, or after a time-out.",
-        needs: "calls of transactional producers",
-        unexercised: "no producer had a transactional id",
+        sentence: "A transactional producer is fenced only by another producer, by an operator or after a timeout.",
+        needs: "calls by transactional producers",
+        unexercised: "no producer had a transactional ID",
         advisory: false,
     };
 
@@ -79,7 +79,7 @@ impl Check for FencedForAReason {
                 if *code == Some(ErrorCode::ProducerFenced) && !self.has_operator && !self.excused.contains(id) {
                     let client = ctx.names.process(ctx.event.process);
                     let detail =
-                        format!("{client} is the only producer of `{id}`, and its {} was answered as if it were not", call.text());
+                        format!("{client} was fenced during {}, although no other producer uses the transactional ID `{id}`", call.text());
                     self.finding.violate(ctx, None, detail);
                 }
             }

@@ -1,13 +1,13 @@
-//! The transactions in a partition's log: which records belong to an open one, and how the others ended.
+//! Tracks the transactions in a partition's log, including the records and outcome of each transaction.
 //!
-//! Invariant: the state is that of the log as its newest leader has it.
+//! Invariant: the state reflects the log of the newest leader.
 
 use tribunal_model::sorted::SortedMap;
 
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{LeaderEpoch, Offset, ProducerId};
 
-/// How the transaction of a record ended.
+/// The state of the transaction that a record belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in super::super) enum Fate {
     Open,
@@ -15,7 +15,7 @@ pub(in super::super) enum Fate {
     Aborted,
 }
 
-/// The first and the last offset of a batch.
+/// The first and last offsets of a batch.
 type Batch = (Offset, Offset);
 
 #[derive(Clone, Copy, Debug)]
@@ -24,17 +24,17 @@ struct LoggedTransaction {
     first: Offset,
 }
 
-/// A transaction that has ended, with its batches.
+/// A completed transaction and its batches.
 #[derive(Clone, Debug)]
 pub(in super::super) struct EndedTransaction {
     pub(in super::super) is_committed: bool,
     pub(in super::super) batches: Vec<Batch>,
 }
 
-/// What a leader wrote.
+/// A batch or marker that a leader wrote.
 #[derive(Clone, Copy, Debug)]
 enum LogWrite {
-    /// A batch of a producer that has an identity. It belongs to the producer's transaction, if one is open.
+    /// A batch that has a producer ID. The batch belongs to the producer's open transaction, if there is one.
     Batch {
         last: Offset,
         producer: ProducerId,
@@ -49,23 +49,25 @@ enum LogWrite {
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct CopyTransactions {
     epoch: LeaderEpoch,
-    /// The batch that was appended last, with the epoch of its leader.
+    /// The most recently appended batch and its leader epoch.
     last: Option<(Batch, LeaderEpoch)>,
-    /// What all leaders have written since the first transaction. One that was replaced and does not know it yet is among them, because
-    /// a later leader may have copied from it.
+    /// All writes by all leaders since the first transaction. The map includes writes by a replaced leader that has not stepped
+    /// down yet, because a later leader may have replicated them.
     written: SortedMap<(Offset, LeaderEpoch), LogWrite>,
-    /// The transactions of the newest leader's log. What follows is derived from `written`.
+    /// The transactions in the newest leader's log. This field and the following fields are derived from `written`.
     all: Vec<LoggedTransaction>,
-    /// By base offset: the last offset of each batch, and the index of its transaction in `all`.
+    /// The last offset of each batch and the index of its transaction in `all`, keyed by base offset.
     batches: SortedMap<Offset, (Offset, usize)>,
-    /// By offset: the index in `all` of the transaction that a marker ended, if it ended one.
+    /// For each marker offset, the index in `all` of the transaction that the marker ended, if any.
     markers: SortedMap<Offset, Option<usize>>,
     open: SortedMap<ProducerId, usize>,
 }
 
 impl CopyTransactions {
-    /// Another leader: its log has what `has` says of the batches that begin at an offset and were written in an epoch. Returns the
-    /// ended transactions of this log. Some markers may be those of a leader that had been replaced, and so count only now.
+    /// Rebuilds the state for a new leader and returns the completed transactions in its log.
+    ///
+    /// `has` returns whether the new leader's log contains the batch with a given base offset and epoch. Markers that a replaced
+    /// leader wrote may take effect only at this point.
     pub(in super::super) fn lead(
         &mut self,
         epoch: LeaderEpoch,
@@ -84,7 +86,7 @@ impl CopyTransactions {
         kept.into_iter().filter_map(|(base, written)| self.apply(base, written)).collect()
     }
 
-    /// A leader appended a batch.
+    /// Records that a leader appended a batch.
     pub(in super::super) fn append(&mut self, batch: &BatchFacts) {
         self.epoch = self.epoch.max(batch.leader_epoch);
         self.last = Some(((batch.base, batch.last), batch.leader_epoch));
@@ -93,19 +95,19 @@ impl CopyTransactions {
         }
     }
 
-    /// The batch that was appended last begins a transaction.
+    /// Marks the most recently appended batch as the start of a transaction.
     pub(in super::super) fn begin(&mut self, producer: ProducerId) {
         if let Some(((_, last), _)) = self.last {
             self.write(LogWrite::Batch { last, producer, begins: true });
         }
     }
 
-    /// The batch that was appended last is the marker of a producer's transaction. Returns the transaction, if this ended one.
+    /// Marks the most recently appended batch as a transaction marker. Returns the transaction that the marker ended, if any.
     pub(in super::super) fn end(&mut self, producer: ProducerId, is_committed: bool) -> Option<EndedTransaction> {
         self.write(LogWrite::Marker { producer, is_committed })
     }
 
-    /// Notes what the last event's leader wrote.
+    /// Stores the most recent write, and applies it if it comes from the newest leader.
     fn write(&mut self, written: LogWrite) -> Option<EndedTransaction> {
         let ((base, _), written_in) = self.last?;
         self.written.insert((base, written_in), written);
@@ -139,7 +141,7 @@ impl CopyTransactions {
         }
     }
 
-    /// `None` for a record outside of transactions.
+    /// Returns the state of the record's transaction, or `None` if the record is not transactional.
     pub(in super::super) fn fate(&self, offset: Offset) -> Option<Fate> {
         let (_, (last, index)) = self.batches.range(..=offset).next_back()?;
         self.all.get(*index).filter(|_| offset <= *last).map(|transaction| transaction.fate)
@@ -149,7 +151,7 @@ impl CopyTransactions {
         self.markers.contains_key(&offset)
     }
 
-    /// The offsets of the records whose transaction this marker ended.
+    /// Returns the offsets of the records in the transaction that this marker ended.
     pub(in super::super) fn ended_by(&self, marker: Offset) -> impl Iterator<Item = Offset> {
         let ended = self.markers.get(&marker).copied().flatten();
         let first = ended.and_then(|index| self.all.get(index)).map_or(marker, |transaction| transaction.first);
@@ -157,12 +159,12 @@ impl CopyTransactions {
         of_it.flat_map(|(base, (last, _))| base.0..=last.0).map(Offset)
     }
 
-    /// Whether an application need not see a record: it is a marker, or was aborted.
+    /// Returns whether a record is a transaction marker or was aborted, so that an application does not need to see it.
     pub(in super::super) fn is_hidden(&self, offset: Offset) -> bool {
         self.is_marker(offset) || self.fate(offset) == Some(Fate::Aborted)
     }
 
-    /// The producers with an open transaction, each with its first offset.
+    /// Returns each producer that has an open transaction, together with the transaction's first offset.
     pub(in super::super) fn open(&self) -> impl Iterator<Item = (ProducerId, Offset)> {
         self.open.iter().filter_map(|(producer, index)| Some((*producer, self.all.get(*index)?.first)))
     }

@@ -1,7 +1,7 @@
-//! Checks of transactions, and the state that they share.
+//! The transaction checks and their shared state.
 //!
-//! There are three views of a transaction, and the checks compare them: what the application was answered ([`applications`]), what the
-//! coordinator decided ([`CoordinatedIds`]), and what the logs have ([`log`]).
+//! The checks compare three views of each transaction: the outcome that the application received ([`applications`]), the
+//! coordinator's decision ([`CoordinatedIds`]) and the contents of the logs ([`log`]).
 
 pub(super) mod applications;
 pub(super) mod atomic;
@@ -18,14 +18,14 @@ use crate::check::shared::ledger::Ledger;
 use tribunal_model::event::{TransactionFact, TransactionFacts, TransactionState, TransactionalId, offsets_partition};
 use tribunal_model::ids::{LeaderEpoch, PartitionIndex, ProcessId, ProducerId, TopicPartition};
 
-/// The newest committed state of every transactional id, with its coordinator.
+/// The latest committed state and the coordinator of every transactional ID.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CoordinatedIds {
     ids: SortedMap<TransactionalId, (ProcessId, Arc<TransactionFacts>)>,
-    /// The newest coordinator of each partition of the transaction topic, with its epoch. An earlier one may still report what its
-    /// successor has long gone past.
+    /// The latest leader epoch and coordinator of each `__transaction_state` partition. A former coordinator may still report
+    /// outdated state.
     coordinators: SortedMap<PartitionIndex, (LeaderEpoch, ProcessId)>,
-    /// The number of partitions of that topic.
+    /// The number of partitions in `__transaction_state`.
     partitions: u32,
 }
 
@@ -59,13 +59,13 @@ impl CoordinatedIds {
         self.ids.is_empty()
     }
 
-    /// The transactions whose end is decided, and whose markers are not all written, with their coordinators.
+    /// Returns the transactions whose outcome is decided but whose markers are not all written, together with their coordinators.
     pub(super) fn prepared(&self) -> impl Iterator<Item = (ProcessId, &TransactionalId, TransactionState)> {
         let prepared = self.ids.iter().filter(|(_, (_, now))| now.state.is_prepared());
         prepared.map(|(id, (coordinator, now))| (*coordinator, id, now.state))
     }
 
-    /// Whether the coordinator will end a producer's transaction in this partition.
+    /// Returns whether the coordinator knows about the producer's transaction in this partition and will therefore end it.
     pub(super) fn has(&self, producer: ProducerId, partition: TopicPartition) -> bool {
         self.ids.values().any(|(_, now)| now.producer.id == producer && now.partitions.contains(&partition))
     }

@@ -1,12 +1,13 @@
-//! `transactions-complete` and `stable-offset-advances`: after a quiet `heal-time` (see `converges`) nothing that is decided waits for its
-//! markers, and no partition waits for a transaction that nobody will end.
+//! `transactions-complete` and `stable-offset-advances`: transactions do not hang.
 //!
-//! Violated: at the first event after such a `heal-time` at which that is not so.
+//! After a quiet period (see `converges`), every decided transaction must have its markers, and no partition may be blocked by a
+//! transaction that no coordinator will end. The checks fail at the first event after a quiet period if the corresponding condition
+//! is false.
 //!
-//! A request for markers that its leader never answers is a known fault of Apache Kafka ([`KafkaFault::UnansweredMarkers`]). It excuses
-//! the transactions of its coordinator until that has given the request up and sent the markers again.
+//! In a known Apache Kafka bug, a leader never responds to a WriteTxnMarkers request ([`KafkaFault::UnansweredMarkers`]). The
+//! affected coordinator's transactions are exempt until the coordinator times out the request and resends the markers.
 //!
-//! Not exercised: no such time in a run with transactions.
+//! The checks are not exercised unless a run with transactions has a quiet period.
 
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
@@ -22,11 +23,12 @@ use tribunal_model::time::{Duration, Instant};
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct TransactionsComplete {
     finding: Finding,
-    /// The coordinator and the leader of each request for markers that is never answered, and when it was given up.
+    /// The WriteTxnMarkers requests that will never receive a response, keyed by coordinator and leader. The value is the time at
+    /// which the coordinator timed out the request.
     unanswered: SortedMap<(ProcessId, ProcessId), Option<Instant>>,
 }
 
-/// The time in which markers are written that a coordinator sends again.
+/// The time allowed for writing the markers that a coordinator resends.
 const SENT_AGAIN: Duration = Duration::from_secs(1);
 
 impl TransactionsComplete {
@@ -37,7 +39,7 @@ impl TransactionsComplete {
         for (coordinator, id, state) in coordinated.prepared() {
             let is_held_up = self.unanswered.keys().any(|(waiting, _)| *waiting == coordinator);
             let fault = is_held_up.then_some(KafkaFault::UnansweredMarkers);
-            self.finding.violate_unless(ctx, fault, None, format!("transaction {id} is still in {}", state.text()));
+            self.finding.violate_unless(ctx, fault, None, format!("transaction {id} is stuck in state {}", state.text()));
         }
     }
 }
@@ -55,7 +57,8 @@ impl StableOffsetAdvances {
             if let Some((producer, first)) = partition.transactions.open().find(|(producer, _)| is_hanging(*producer)) {
                 let place = ctx.names.place(partition.partition, first);
                 let detail =
-                    format!("the transaction of producer {producer} from {place} on is open, and its coordinator does not know it");
+                    format!("producer {producer} has a hanging transaction at {place}: the transaction is open, but the coordinator does \
+                     not know about it");
                 self.finding.violate(ctx, Some(partition.place(first)), detail);
             }
         }
@@ -65,9 +68,9 @@ impl StableOffsetAdvances {
 impl Check for TransactionsComplete {
     const CLAIM: Claim = Claim {
         name: "transactions-complete",
-        sentence: "A transaction whose end is decided gets its markers.",
-        needs: "examinations after a quiet heal-time",
-        unexercised: "no quiet heal-time passed in a run with transactions",
+        sentence: "Once a transaction's outcome is decided, all of its markers are written.",
+        needs: "evaluations after a quiet period",
+        unexercised: "the run had no transactions or was never quiet for heal-time",
         advisory: false,
     };
 
@@ -91,7 +94,8 @@ impl Check for TransactionsComplete {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) => {
                 self.unanswered.insert((*coordinator, ctx.event.process), None);
-                let detail = format!("{} does not answer {coordinator}, whose transactions wait", ctx.event.process);
+                let detail = format!("{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that \
+                 coordinator's transactions", ctx.event.process);
                 self.finding.violate_unless(ctx, Some(KafkaFault::UnansweredMarkers), None, detail);
             }
             Fact::Network(NetworkFact::ConnectionClosed { server, .. }) => {
@@ -104,7 +108,7 @@ impl Check for TransactionsComplete {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = ClaimPromise::when(!end.promises.never_healed, "a fault is never ended");
+        let promise = ClaimPromise::when(!end.promises.never_healed, "a fault never ends");
         self.finding.result(&Self::CLAIM, promise, end)
     }
 }
@@ -112,9 +116,9 @@ impl Check for TransactionsComplete {
 impl Check for StableOffsetAdvances {
     const CLAIM: Claim = Claim {
         name: "stable-offset-advances",
-        sentence: "No transaction holds back the last stable offset for ever.",
-        needs: "examinations after a quiet heal-time",
-        unexercised: "no quiet heal-time passed in a run with transactions",
+        sentence: "No transaction blocks the last stable offset forever.",
+        needs: "evaluations after a quiet period",
+        unexercised: "the run had no transactions or was never quiet for heal-time",
         advisory: false,
     };
 
@@ -126,7 +130,7 @@ impl Check for StableOffsetAdvances {
     }
 
     fn finish(self, end: &RunEnd<'_>) -> CheckResult {
-        let promise = ClaimPromise::when(!end.promises.never_healed, "a fault is never ended");
+        let promise = ClaimPromise::when(!end.promises.never_healed, "a fault never ends");
         self.finding.result(&Self::CLAIM, promise, end)
     }
 }

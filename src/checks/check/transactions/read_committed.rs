@@ -1,8 +1,9 @@
-//! `read-committed`: a consumer with `isolation.level=read_committed` reads no record of an open or aborted transaction.
+//! `read-committed`: a consumer with `isolation.level=read_committed` never reads a record from an open or aborted transaction.
 //!
-//! Violated: at the `PollReturned` with such a record, also if its log says that it was committed and its application had aborted it.
+//! The check fails at a `PollReturned` event that contains such a record. A record also counts as aborted if the application
+//! aborted the transaction but the log marks it as committed.
 //!
-//! Not exercised: no such consumer read a record of a transaction.
+//! The check is not exercised if no `read_committed` consumer read a transactional record.
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
@@ -18,22 +19,22 @@ pub(in super::super) struct ReadCommitted {
 }
 
 impl ReadCommitted {
-    /// A consumer that reads only what is committed has polled.
+    /// Checks a poll by a `read_committed` consumer.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, applications: &ApplicationTransactions, poll: &PollFacts) {
         for record in &poll.records {
             let Some(fate) = ledger.transactions.fate(record.offset) else { continue };
             self.finding.judge();
             let sent_in = applications.of(ledger.partition, record.digest).and_then(|index| applications.get(index));
             let wrong = match fate {
-                Fate::Open => "whose transaction is open",
+                Fate::Open => "whose transaction was still open",
                 Fate::Aborted => "whose transaction was aborted",
                 Fate::Committed if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
-                    "which its application had aborted"
+                    "whose transaction the application had aborted"
                 }
                 Fate::Committed => continue,
             };
             let place = ctx.names.place(ledger.partition, record.offset);
-            let detail = format!("{} reads {place}, {wrong}", ctx.names.process(ctx.event.process));
+            let detail = format!("{} read {place}, {wrong}", ctx.names.process(ctx.event.process));
             self.finding.violate(ctx, Some(ledger.place(record.offset)), detail);
         }
     }
@@ -42,9 +43,9 @@ impl ReadCommitted {
 impl Check for ReadCommitted {
     const CLAIM: Claim = Claim {
         name: "read-committed",
-        sentence: "A reader with read_committed reads no record of an open or aborted transaction.",
-        needs: "records of transactions, read with read_committed",
-        unexercised: "no consumer with read_committed read a record of a transaction",
+        sentence: "A read_committed consumer never reads a record from an open or aborted transaction.",
+        needs: "transactional records read with read_committed",
+        unexercised: "no read_committed consumer read a transactional record",
         advisory: false,
     };
 

@@ -1,8 +1,7 @@
-//! Changes of a replica's log: appends, truncations, moved starts, cleanings, recoveries and losses.
+//! Applies changes to a replica's log: appends, truncations, log start offset changes, compaction, recovery and data loss.
 //!
-//! Invariant: a record that a cleaner removed stays committed and counts as held; `cleaned` says that it cannot be read.
-//!
-//! Called by: `Checks`.
+//! Invariant: a record that the log cleaner removed remains committed and still counts as present on the replica. `cleaned` marks
+//! the record as unreadable.
 
 use super::PartitionLedger;
 use crate::check::shared::log_copy::{ComparedRecord, LogCopy, Written};
@@ -10,7 +9,7 @@ use tribunal_model::event::{BatchFacts, RecoveryFacts};
 use tribunal_model::ids::{BrokerId, Offset, ProcessId};
 
 impl PartitionLedger {
-    /// Changes a replica's log, which is a difference from the committed log.
+    /// Applies `change` to a replica's log, which is stored as a difference from the committed log.
     fn change_copy<T>(&mut self, process: ProcessId, change: impl FnOnce(&mut LogCopy, &[ComparedRecord]) -> T) -> T {
         let trunk = std::mem::take(&mut self.trunk);
         let changed = change(self.copy_mut(process), &trunk);
@@ -25,11 +24,14 @@ impl PartitionLedger {
         written
     }
 
-    /// A follower that appends a fetched batch also takes over its leader's log start, which it reports a little later. A
-    /// difference below that start cannot be found by truncation: the leader's epoch cache starts there, so the follower keeps its
-    /// log and goes on behind it.
+    /// Stops comparing a follower's records below the leader's log start offset.
     ///
-    /// Source: `LeaderEpochFileCache.endOffsetFor`: for an epoch before its first it returns the start of the first.
+    /// A follower that appends a fetched batch also adopts the leader's log start offset, but reports that change slightly later.
+    /// Truncation cannot repair a divergence below that offset, because the leader's epoch cache starts there. The follower
+    /// therefore keeps its log and continues appending.
+    ///
+    /// In Kafka, `LeaderEpochFileCache.endOffsetFor` returns the start offset of the first cached epoch when it is asked about an
+    /// earlier epoch.
     pub(in crate::check) fn follow_start(&mut self, process: ProcessId, leader: BrokerId) {
         let Some(start) = self.copy(ProcessId::Broker(leader)).map(|copy| copy.start) else { return };
         if self.copy(process).is_some_and(|copy| copy.agreed() < start) {
@@ -37,13 +39,14 @@ impl PartitionLedger {
         }
     }
 
-    /// A replica's log start offset moved.
+    /// Moves a replica's log start offset.
     pub(in crate::check) fn advance_start(&mut self, process: ProcessId, new: Offset) {
         self.change_copy(process, |copy, trunk| copy.advance_start(trunk, new));
         self.highest_start = self.highest_start.max(new);
     }
 
-    /// A replica's cleaner removed the record at this offset. It still counts as held, as long as it was committed.
+    /// Records that a replica's log cleaner removed the record at `offset`. If the record was committed, it still counts as
+    /// present.
     pub(in crate::check) fn clean(&mut self, process: ProcessId, offset: Offset) {
         self.copy_mut(process).gaps.insert(offset);
         if offset < self.committed_end() {
@@ -55,7 +58,7 @@ impl PartitionLedger {
         self.change_copy(process, |copy, trunk| copy.cut(trunk, to));
     }
 
-    /// A replica recovered its log. Returns the offsets that an unreported cleaning had removed.
+    /// Applies a replica's log recovery. Returns the offsets that an unreported cleaning had removed.
     pub(in crate::check) fn recover(&mut self, process: ProcessId, recovery: &RecoveryFacts) -> Vec<Offset> {
         let gone = self.change_copy(process, |copy, trunk| copy.recover(trunk, recovery));
         for offset in &gone {
@@ -64,8 +67,8 @@ impl PartitionLedger {
         gone
     }
 
-    /// Truncates the committed log to what this new leader has of it: the rest is lost and has been reported. Returns the lost
-    /// records.
+    /// Truncates the committed log to the prefix that the new leader has, and returns the lost records. The loss has already been
+    /// reported at this point.
     pub(in crate::check) fn abandon_lost(&mut self, leader: ProcessId) -> Vec<ComparedRecord> {
         let Some(cut) = self.copy(leader).map(LogCopy::agreed).filter(|agreed| *agreed < self.committed_end()) else {
             return Vec::new();

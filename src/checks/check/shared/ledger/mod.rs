@@ -1,15 +1,15 @@
-//! The state of each partition that checks share: the committed log, every replica's difference from it, the leader, and the
+//! The per-partition state that all checks share: the committed log, each replica's difference from that log, the leader and the
 //! committed metadata.
 //!
-//! The committed log ends at the *true high watermark*: the highest offset that any leader ever advanced to, answered an acks=all
-//! request with, or returned to a consumer. No broker knows it; it exists only in the trace.
+//! The committed log ends at the *true high watermark*. This is the highest offset that any leader has ever advanced its high
+//! watermark to, acknowledged with acks=all or returned to a consumer. No broker knows the true high watermark, which can be
+//! derived only from the trace.
 //!
-//! Invariant: an event costs the records that it has (and a commit the records that it commits), never a scan of a log. Only a loss
-//! does: then the committed log is truncated to the new leader's, so that later events are judged on their own.
+//! Invariant: the cost of an event is proportional to the number of records that it contains or commits. Only data loss requires a
+//! log scan. After a loss, the committed log is truncated to match the new leader, so that later events are evaluated independently
+//! of the loss.
 //!
-//! `logs` has the changes of the replicas' logs.
-//!
-//! Called by: `Checks`, before or after the checks that read it.
+//! The `logs` module applies changes to the replicas' logs.
 
 mod logs;
 mod pace;
@@ -30,13 +30,13 @@ use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, Proc
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Ledger {
     indexes: SortedMap<TopicPartition, usize>,
-    /// The index of the partition that was changed last: every check that hears of the change asks for it.
+    /// The index of the most recently changed partition. The index is cached because every notified check looks up that partition.
     last: usize,
     partitions: Vec<PartitionLedger>,
 }
 
 impl Ledger {
-    /// The ledger of a partition, created if it is new.
+    /// Returns the ledger of a partition, creating the ledger if necessary.
     pub(in crate::check) fn partition_mut(&mut self, partition: TopicPartition) -> &mut PartitionLedger {
         if self.last_changed().is_none_or(|last| last.partition != partition) {
             self.last = *self.indexes.entry(partition).or_insert_with(|| {
@@ -44,7 +44,7 @@ impl Ledger {
                 self.partitions.len() - 1
             });
         }
-        self.partitions.get_mut(self.last).expect("every index in the table is one of the list")
+        self.partitions.get_mut(self.last).expect("every stored index should refer to a partition")
     }
 
     pub(in crate::check) fn partition(&self, partition: TopicPartition) -> Option<&PartitionLedger> {
@@ -56,22 +56,22 @@ impl Ledger {
         self.partitions.get(self.last)
     }
 
-    /// A partition of which a change is told: the state knows it by then.
+    /// Returns the ledger of a partition that appears in a change notification. The ledger always exists by then.
     pub(in crate::check) fn of(&self, partition: TopicPartition) -> &PartitionLedger {
-        self.partition(partition).expect("the state has each partition that it tells of")
+        self.partition(partition).expect("the ledger should contain every partition that appears in a change")
     }
 
-    /// Whether a consumer that reads on from there can expect the record.
+    /// Returns whether a consumer that reaches `offset` can expect to receive the record.
     pub(in crate::check) fn is_readable(&self, partition: TopicPartition, offset: Offset) -> bool {
         self.partition(partition).is_some_and(|ledger| ledger.is_readable(offset))
     }
 
-    /// Every partition except the metadata log.
+    /// Returns all partitions except the metadata log.
     pub(in crate::check) fn data_partitions(&self) -> impl Iterator<Item = &PartitionLedger> {
         self.partitions.iter().filter(|ledger| ledger.is_data())
     }
 
-    /// A topic was deleted. Returns its partitions.
+    /// Marks a topic as deleted and returns its partitions.
     pub(in crate::check) fn delete_topic(&mut self, topic: TopicId) -> Vec<TopicPartition> {
         let of_topic = self.partitions.iter_mut().filter(|ledger| ledger.partition.topic == topic);
         of_topic
@@ -82,7 +82,7 @@ impl Ledger {
             .collect()
     }
 
-    /// A process ended, and with it every role.
+    /// Clears all leader and follower roles of a terminated process.
     pub(in crate::check) fn forget_roles(&mut self, process: ProcessId) {
         for ledger in &mut self.partitions {
             ledger.forget_role(process);
@@ -92,7 +92,8 @@ impl Ledger {
         }
     }
 
-    /// The folders of a server's logs may not be on its disk, and those of deleted logs may still be.
+    /// Records that a node's log directories may be missing from its disk, and that the directories of deleted logs may still
+    /// exist.
     pub(in crate::check) fn doubt_folders(&mut self, process: ProcessId) {
         for ledger in self.partitions.iter_mut().filter(|ledger| ledger.copy(process).is_some()) {
             let copy = ledger.copy_mut(process);
@@ -101,13 +102,13 @@ impl Ledger {
         }
     }
 
-    /// A server's disk is empty now.
+    /// Resets all logs of a node whose disk is now empty.
     pub(in crate::check) fn empty_disk(&mut self, process: ProcessId) {
         for ledger in &mut self.partitions {
             if ledger.copy(process).is_none() {
                 continue;
             }
-            // First, because it remembers the log as it was: an acks=all answer may still count this copy.
+            // This call must come first because it saves the old log, which an acks=all response may still count.
             ledger.suspect(process, DiskState::Whole);
             let copy = ledger.copy_mut(process);
             copy.restart(Offset::ZERO);
@@ -116,7 +117,7 @@ impl Ledger {
         }
     }
 
-    /// A broker has registered again, so that no proposal can name its old incarnation any more.
+    /// Records that a broker has re-registered, after which no ISR proposal for its old incarnation can succeed.
     pub(in crate::check) fn note_registration(&mut self, broker: BrokerId) {
         for ledger in &mut self.partitions {
             let is_named = ledger.candidates().contains(broker);
@@ -128,14 +129,14 @@ impl Ledger {
     }
 }
 
-/// The result of an advance of the committed log.
+/// The result of advancing the committed log.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct CommitAdvance {
-    /// The first offset that is newly committed (included).
+    /// The first newly committed offset.
     pub(in crate::check) from: Offset,
-    /// The end (excluded).
+    /// The end of the newly committed range (exclusive).
     pub(in crate::check) to: Offset,
-    /// The first offset at which the leader's log differs from what was committed before.
+    /// The first offset at which the leader's log differs from the previously committed records.
     pub(in crate::check) differs_at: Option<Offset>,
 }
 
@@ -144,32 +145,34 @@ pub(in crate::check) struct PartitionLedger {
     pub(in crate::check) partition: TopicPartition,
     /// The committed metadata.
     pub(in crate::check) facts: Option<Arc<PartitionFacts>>,
-    /// The broker that acts as leader in the newest epoch, while it is up and the controller has not elected another.
+    /// The broker that acts as the leader in the newest epoch. The field is cleared when that broker stops or the controller elects
+    /// another leader.
     pub(in crate::check) newest_leader: Option<(ProcessId, LeaderEpoch)>,
     newest_epoch: LeaderEpoch,
-    /// The smallest replication factor in the present leader epoch: a leader may not know of a larger one yet.
+    /// The smallest replication factor in the current leader epoch. The leader may not know about an increase yet.
     pub(in crate::check) least_replicas: usize,
-    /// Its topic was deleted.
+    /// Whether the partition's topic was deleted.
     pub(in crate::check) is_deleted: bool,
-    /// Every eligible replica had an unclean shutdown (KIP-966): its records may be lost.
+    /// Whether every eligible replica shut down uncleanly (KIP-966), in which case records may be lost.
     pub(in crate::check) is_beyond_promise: bool,
-    /// Records committed by leaders before this epoch may be lost, for that reason.
+    /// Records committed before this epoch may be lost because every eligible replica shut down uncleanly.
     pub(in crate::check) given_up_before: LeaderEpoch,
-    /// The leader's log end a while ago.
+    /// Recent values of the leader's log end offset.
     pub(in crate::check) pace: CommitPace,
     pub(in crate::check) transactions: CopyTransactions,
-    /// Committed offsets that some replica's cleaner removed.
+    /// The committed offsets that at least one replica's log cleaner has removed.
     pub(in crate::check) cleaned: Ranges,
-    /// The highest log start offset that any replica ever had: records below may be unreadable.
+    /// The highest log start offset that any replica has had. Records below this offset may be unreadable.
     pub(in crate::check) highest_start: Offset,
-    /// The committed log: one entry for each offset below the true high watermark. A replica's log is kept as a difference from it.
+    /// The committed log, with one entry per offset below the true high watermark. Each replica's log is stored as a difference
+    /// from this log.
     trunk: Vec<ComparedRecord>,
     commits: Vec<(LeaderEpoch, Offset)>,
     copies: Vec<LogCopy>,
 }
 
 impl PartitionLedger {
-    /// A partition without any events.
+    /// Creates an empty ledger for a partition.
     pub(in crate::check) fn new(partition: TopicPartition) -> Self {
         Self {
             partition,
@@ -190,17 +193,17 @@ impl PartitionLedger {
         }
     }
 
-    /// An offset of this partition.
+    /// Pairs `offset` with this partition.
     pub(in crate::check) fn place(&self, offset: Offset) -> Place {
         Place::new(self.partition, offset)
     }
 
-    /// Whether these committed metadata are newer than what is known. Of a deleted partition nothing is.
+    /// Returns whether `now` is newer than the known metadata. Always returns false for a deleted partition.
     pub(in crate::check) fn is_news(&self, now: &PartitionFacts) -> bool {
         !self.is_deleted && self.facts.as_ref().is_none_or(|known| known.partition_epoch < now.partition_epoch)
     }
 
-    /// Whether it has clients' records, not metadata.
+    /// Returns whether this is a regular partition rather than the metadata log.
     pub(in crate::check) fn is_data(&self) -> bool {
         self.partition != TopicPartition::METADATA
     }
@@ -213,30 +216,30 @@ impl PartitionLedger {
         matches!(process, ProcessId::Broker(broker) if self.isr().contains(broker))
     }
 
-    /// The true high watermark.
+    /// Returns the true high watermark.
     pub(in crate::check) fn committed_end(&self) -> Offset {
         end_of(&self.trunk)
     }
 
-    /// Whether a consumer can expect to read the record at `offset`: it is committed, no replica's log starts after it, no
-    /// replica's cleaner removed it, and it is neither a marker nor part of an aborted transaction.
+    /// Returns whether a consumer can expect to read the record at `offset`. The record must be committed, must not have been
+    /// deleted or compacted on any replica, and must not be a transaction marker or part of an aborted transaction.
     pub(in crate::check) fn is_readable(&self, offset: Offset) -> bool {
         let is_there = offset >= self.highest_start && self.committed(offset).is_some() && !self.cleaned.contains(offset);
         is_there && !self.transactions.is_hidden(offset)
     }
 
-    /// The committed record at `offset`.
+    /// Returns the committed record at `offset`.
     pub(in crate::check) fn committed(&self, offset: Offset) -> Option<ComparedRecord> {
         entry_at(&self.trunk, offset)
     }
 
-    /// Whether the committed log has the record before `offset` as well, neither deleted nor cleaned away on any replica.
+    /// Returns whether the committed log has an earlier copy of the record that no replica has deleted or compacted.
     pub(in crate::check) fn has_before(&self, offset: Offset, digest: Digest) -> bool {
         let is_it = |at: Offset| self.committed(at).is_some_and(|entry| entry.digest == digest) && !self.cleaned.contains(at);
         (self.highest_start.0..offset.0).map(Offset).any(is_it)
     }
 
-    /// The end (excluded) of what leaders of epochs before `epoch` committed.
+    /// Returns the end offset (exclusive) of the records that were committed in epochs before `epoch`.
     pub(in crate::check) fn committed_before(&self, epoch: LeaderEpoch) -> Offset {
         let earlier = self.commits.iter().take_while(|(committer, _)| *committer < epoch);
         earlier.map(|(_, end)| *end).max().unwrap_or(Offset::ZERO)
@@ -250,26 +253,26 @@ impl PartitionLedger {
         self.copies.iter().find(|copy| copy.process == process)
     }
 
-    /// One replica's log, empty if it is new.
+    /// Returns a replica's log, creating an empty log if necessary.
     pub(in crate::check) fn copy_mut(&mut self, process: ProcessId) -> &mut LogCopy {
         let index = self.copies.iter().position(|copy| copy.process == process).unwrap_or_else(|| {
             self.copies.push(LogCopy::new(process));
             self.copies.len() - 1
         });
-        self.copies.get_mut(index).expect("it was found or made above")
+        self.copies.get_mut(index).expect("the replica's log should exist after the insertion")
     }
 
-    /// The record at `offset` of a replica's log.
+    /// Returns the record at `offset` in a replica's log.
     pub(in crate::check) fn entry(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
         copy.entry(&self.trunk, offset)
     }
 
-    /// From now on the transactions are those of this leader's log. Returns those that have ended.
+    /// Rebuilds the transaction state from the new leader's log and returns the completed transactions.
     pub(in crate::check) fn lead_transactions(&mut self, leader: ProcessId, epoch: LeaderEpoch) -> Vec<EndedTransaction> {
         let mut transactions = std::mem::take(&mut self.transactions);
         let copy = self.copy(leader);
         let ended = transactions.lead(epoch, |offset, written_in| {
-            // A record that was cleaned, or removed with the beginning of the log, does not tell another history.
+            // A record that was removed by compaction or retention is not evidence that the logs diverged.
             let is_it = |copy| self.entry(copy, offset).is_none_or(|entry| entry.epoch == written_in);
             copy.is_some_and(|copy| offset < copy.end() && is_it(copy))
         });
@@ -277,18 +280,19 @@ impl PartitionLedger {
         ended
     }
 
-    /// Whether a replica's log has this record at `offset`, or starts after it.
+    /// Returns whether a replica's log contains this record at `offset` or starts after that offset.
     pub(in crate::check) fn holds(&self, copy: &LogCopy, offset: Offset, digest: Digest) -> bool {
         offset < copy.start || self.entry(copy, offset).is_some_and(|entry| entry.digest == digest)
     }
 
-    /// The record at `offset` that a replica had when its disk last lost data.
+    /// Returns the record that a replica had at `offset` just before its disk last lost data.
     pub(in crate::check) fn entry_before_loss(&self, copy: &LogCopy, offset: Offset) -> Option<ComparedRecord> {
         copy.entry_before_loss(&self.trunk, offset)
     }
 
-    /// Whether a replica has all committed records that no replica has deleted by retention. A follower may differ below its leader's
-    /// log start: the leader has forgotten the epochs there, and the follower deletes these records with its next answer.
+    /// Returns whether a replica has all committed records that retention has not deleted on any replica. A follower may diverge
+    /// below the leader's log start offset, because the leader no longer has the epochs for that range. The follower deletes those
+    /// records when it receives the next fetch response.
     pub(in crate::check) fn holds_all_committed(&self, copy: &LogCopy) -> bool {
         let end = self.committed_end();
         copy.agreed() >= end
@@ -298,14 +302,14 @@ impl PartitionLedger {
             }
     }
 
-    /// The first offset below `end` at which the first log has a record that the second does not have.
+    /// Returns the first offset below `end` at which `one` has a record that `other` lacks.
     pub(in crate::check) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
         if one.agreed().min(other.agreed()) >= end {
             return None;
         }
         let last = end.previous()?;
         let chain = |copy: &LogCopy| self.entry(copy, last).map(|entry| entry.chain);
-        // A chain covers the whole log up to its record, so one comparison shows that two logs are equal.
+        // A chain digest covers the whole log up to its record, so a single comparison shows that two logs are equal.
         if chain(one).is_none_or(|chain_of_one| chain(other) == Some(chain_of_one)) {
             return None;
         }
@@ -313,7 +317,7 @@ impl PartitionLedger {
         (from.0..end.0).map(Offset).find(|offset| self.entry(one, *offset) != self.entry(other, *offset))
     }
 
-    /// A replica that has this record, which a consumer read beyond the true high watermark.
+    /// Returns a replica that has the given record, if a consumer read that record at or above the true high watermark.
     pub(in crate::check) fn exposed_by(&self, offset: Offset, digest: Digest) -> Option<ProcessId> {
         if offset < self.committed_end() {
             return None;
@@ -322,13 +326,13 @@ impl PartitionLedger {
         self.copies.iter().find(has).map(|copy| copy.process)
     }
 
-    /// A leader of `epoch` reports that all below `to` is committed.
+    /// Records that the leader of `epoch` has committed all offsets below `to`.
     pub(in crate::check) fn advance_committed(&mut self, process: ProcessId, epoch: LeaderEpoch, to: Offset) -> CommitAdvance {
         let from = self.committed_end();
         let mut commit = CommitAdvance { from, to: from, differs_at: None };
         let Some(copy) = self.copies.iter().find(|copy| copy.process == process) else { return commit };
-        // The leader commits another record than the committed one. The first stays in the committed log, so that its loss is
-        // reported.
+        // The leader is committing a record that differs from the committed record. The original record stays in the committed log
+        // so that its loss is reported.
         if copy.agreed() < from.min(to) {
             commit.differs_at = Some(copy.agreed());
             return commit;
@@ -352,7 +356,7 @@ impl PartitionLedger {
         commit
     }
 
-    /// A broker acts as the leader. Returns whether there is or was no leader in a newer epoch.
+    /// Records that a broker acts as the leader. Returns false if a newer epoch already exists.
     pub(in crate::check) fn become_leader(&mut self, process: ProcessId, epoch: LeaderEpoch, high_watermark: Offset) -> bool {
         let excused = self.suspects().union(self.lost_since(epoch));
         let copy = self.copy_mut(process);
@@ -362,7 +366,7 @@ impl PartitionLedger {
         copy.led = Some((epoch, high_watermark));
         copy.high_watermark = high_watermark;
         let newest = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch.max(self.newest_epoch));
-        // It acts on old metadata: the controller has changed the leader since.
+        // The broker is acting on stale metadata, and the controller has since changed the leader.
         if epoch < newest {
             return false;
         }
@@ -377,7 +381,7 @@ impl PartitionLedger {
         copy.led = Some((epoch, new));
     }
 
-    /// A process is no longer the leader of this partition.
+    /// Records that a process is no longer the leader of this partition.
     pub(in crate::check) fn forget_role(&mut self, process: ProcessId) {
         if let Some(copy) = self.existing_copy_mut(process) {
             copy.leads = None;
@@ -385,17 +389,18 @@ impl PartitionLedger {
         self.newest_leader = self.newest_leader.filter(|(leader, _)| *leader != process);
     }
 
-    /// The committed metadata of the partition changed.
+    /// Applies a change to the partition's committed metadata.
     pub(in crate::check) fn change(&mut self, facts: Arc<PartitionFacts>) {
         let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
         for copy in &mut self.copies {
             let ProcessId::Broker(broker) = copy.process else { continue };
-            // Outside the ISR and the eligible leaders a replica counts again: it can return only with all committed records. If it
-            // was outside already, a proposal from before its loss may still add it, until it has registered again (KIP-903).
+            // A replica that has left the ISR and the eligible leader replicas is checked again, because it can rejoin only with
+            // all committed records. If the replica was already outside both sets, a proposal made before its data loss can still
+            // add it until the broker re-registers (KIP-903).
             let is_released = !after.contains(broker) && (before.contains(broker) || copy.has_registered);
             copy.is_suspect &= !is_released;
         }
-        // Clients leave the old leader as soon as they know the new epoch, whether it has resigned or not.
+        // Clients stop using the old leader as soon as they learn the new epoch, even if that leader has not resigned.
         self.newest_leader = self.newest_leader.filter(|(_, epoch)| *epoch >= facts.epoch);
         let is_same_epoch = self.facts.as_ref().is_some_and(|known| known.epoch == facts.epoch);
         let earlier = if is_same_epoch { self.least_replicas } else { usize::MAX };
@@ -403,15 +408,15 @@ impl PartitionLedger {
         self.facts = Some(facts);
     }
 
-    /// The topic was deleted: nothing is promised about it any more.
+    /// Marks the partition as deleted, after which no guarantees apply to it.
     pub(in crate::check) fn delete(&mut self) {
         self.is_deleted = true;
         self.facts = None;
         self.newest_leader = None;
     }
 
-    /// A replica's log was deleted. A leader that does not know that yet may still count on it; if the controller does not, that is
-    /// no loss.
+    /// Deletes a replica's log. A leader that is unaware of the deletion may still count the replica. The deletion is not data loss
+    /// if the controller no longer considers the replica electable.
     pub(in crate::check) fn delete_copy(&mut self, process: ProcessId) {
         self.forget_role(process);
         if !self.is_candidate(process) {
@@ -424,7 +429,8 @@ impl PartitionLedger {
         self.trunk = trunk;
     }
 
-    /// The replica's disk lost data of this log (or worse): it does not count until it has left the ISR.
+    /// Records that a replica's disk lost or corrupted data in this log. The replica is exempt from checks until it has left the
+    /// ISR.
     pub(in crate::check) fn suspect(&mut self, process: ProcessId, disk: DiskState) {
         let copy = self.copy_mut(process);
         copy.remember();
@@ -434,8 +440,8 @@ impl PartitionLedger {
         self.excuse(process);
     }
 
-    /// Leaders may count on this replica until they know of the loss, present ones and those that are elected but do not know it
-    /// yet.
+    /// Allows leaders to count this replica until they learn of its data loss. The exemption covers current leaders and brokers
+    /// that have been elected but do not know it yet.
     fn excuse(&mut self, process: ProcessId) {
         let ProcessId::Broker(broker) = process else { return };
         let epoch = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch);

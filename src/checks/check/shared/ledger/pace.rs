@@ -1,13 +1,11 @@
-//! The log end offset a while ago, for logs that keep growing.
+//! Remembers recent log end offsets so that `converges` can compare logs that keep growing.
 //!
-//! Invariant: one value a second is kept, and the one before it: an event costs a comparison.
-//!
-//! Called by: the ledger, and `converges`, which compares logs.
+//! Invariant: at most one value is sampled per second and only the last two samples are kept, so an event costs one comparison.
 
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Instant};
 
-/// The age of the value that a growing log is compared with.
+/// The minimum age of the log end offset that is used for comparing a growing log.
 const WHILE: Duration = Duration::from_secs(1);
 const TWO_WHILES: Duration = Duration::from_secs(2);
 
@@ -19,14 +17,14 @@ pub(in crate::check) struct CommitPace {
 }
 
 impl CommitPace {
-    /// The log grows from this end at this moment.
+    /// Records that the log ended at `end` just before an append at time `at`.
     pub(in crate::check) fn note(&mut self, at: Instant, end: Offset) {
         if at.since(self.since) >= WHILE {
             *self = Self { since: at, recent: end, older: self.recent };
         }
     }
 
-    /// An end that it had reached at least a second ago, if its end is this one now.
+    /// Returns an end offset that the log had reached at least one second ago. `end` is the current log end offset.
     pub(in crate::check) fn settled_end(&self, now: Instant, end: Offset) -> Offset {
         let quiet = now.since(self.since);
         if quiet < WHILE {

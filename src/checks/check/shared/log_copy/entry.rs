@@ -1,8 +1,6 @@
-//! One record of a log, as far as checks compare logs.
+//! The representation of a record that the checks use to compare logs.
 //!
-//! Invariant: two entries are equal if they are the same record after the same log.
-//!
-//! Called by: the logs of replicas, and the committed log.
+//! Invariant: two entries are equal if they hold the same record and are preceded by the same log.
 
 use std::num::NonZeroU64;
 
@@ -10,24 +8,25 @@ use tribunal_model::event::{BatchFacts, RecordFacts};
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset};
 use tribunal_model::record::digest;
 
-/// One record of a log, as far as checks compare logs.
+/// The attributes of a record that the checks need in order to compare logs.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct ComparedRecord {
-    /// The epoch of the leader that wrote it.
+    /// The epoch of the leader that wrote the record.
     pub(in crate::check) epoch: LeaderEpoch,
-    /// Digest of its key and value.
+    /// The digest of the record's key and value.
     pub(in crate::check) digest: Digest,
-    /// Digest of the log up to it (included).
+    /// The digest of the whole log up to and including this record.
     pub(in crate::check) chain: u64,
-    /// Digest of its key; `None` if it has none.
+    /// The digest of the record's key, or `None` if the record has no key.
     pub(in crate::check) key: Option<NonZeroU64>,
-    /// Whether it has no value.
+    /// Whether the record has no value.
     pub(in crate::check) is_tombstone: bool,
-    /// Whether a batch begins with it.
+    /// Whether this is the first record in its batch.
     pub(in crate::check) begins_batch: bool,
 }
 
-/// The same record after the same log. (What else is known of it the digest covers, or says nothing of the record.)
+/// Two entries are equal if they hold the same record and are preceded by the same log. The other fields are either covered by the
+/// digest or irrelevant to the record's identity.
 impl PartialEq for ComparedRecord {
     fn eq(&self, other: &Self) -> bool {
         (self.epoch, self.digest, self.chain) == (other.epoch, other.digest, other.chain)
@@ -36,13 +35,13 @@ impl PartialEq for ComparedRecord {
 
 impl Eq for ComparedRecord {}
 
-/// What stands for a record's key where keys are compared.
+/// Returns the digest that represents a record's key in comparisons.
 pub(in crate::check) fn key_of(record: &RecordFacts) -> Option<NonZeroU64> {
     record.key.as_deref().map(|key| NonZeroU64::new(digest(Some(key), None).0).unwrap_or(NonZeroU64::MIN))
 }
 
 impl ComparedRecord {
-    /// The entry that follows a log whose last chain is `chain` (0: no log).
+    /// Creates the entry that follows a log with the chain digest `chain`. The digest of an empty log is 0.
     pub(super) fn after(chain: u64, batch: &BatchFacts, record: &RecordFacts) -> Self {
         Self {
             key: key_of(record),
@@ -52,13 +51,13 @@ impl ComparedRecord {
         }
     }
 
-    /// The same record after another log, the chain of whose last entry is `chain`.
+    /// Returns the same record as if it followed a log with the chain digest `chain`.
     pub(super) fn following(self, chain: u64) -> Self {
         let after = Self::unknown(chain, self.epoch, self.digest);
         Self { chain: after.chain, ..self }
     }
 
-    /// An entry of which nothing is known but its digest.
+    /// Creates an entry for a record of which only the epoch and digest are known.
     pub(super) fn unknown(chain: u64, epoch: LeaderEpoch, digest: Digest) -> Self {
         let word = chain.rotate_left(23) ^ digest.0 ^ u64::from(epoch.0).wrapping_mul(0xD6E8_FEB8_6659_FD93);
         let word = (word ^ (word >> 32)).wrapping_mul(0x9E37_79B9_7F4A_7C15);
@@ -67,12 +66,12 @@ impl ComparedRecord {
     }
 }
 
-/// The entry at `offset` of the committed log.
+/// Returns the entry at `offset` in the committed log.
 pub(in crate::check) fn entry_at(trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
     usize::try_from(offset.0).ok().and_then(|index| trunk.get(index)).copied()
 }
 
-/// Where the committed log ends.
+/// Returns the end offset of the committed log.
 pub(in crate::check) fn end_of(trunk: &[ComparedRecord]) -> Offset {
     Offset(trunk.len() as u64)
 }

@@ -1,13 +1,14 @@
-//! One replica's log as a difference from the committed log: equal to it up to `agreed`, and from there on a tail of its own, which
-//! is not yet committed or differs.
+//! A replica's log, stored as a difference from the committed log.
 //!
-//! Invariant: the first entry of the tail differs from the committed log, if that reaches so far. An entry's `chain` is a digest of
-//! the whole log up to it, so that two logs are compared at one offset.
+//! The replica's log equals the committed log up to the offset `agreed`. The remaining records form a separate tail, which is
+//! either uncommitted or divergent.
 //!
-//! A log also holds what a cleaner removed, its own or that of the log it was copied from: an offset that is missing in or between
-//! batches, and that some replica's cleaner removed, stands for the committed record. `gaps` has these offsets.
+//! Invariant: if the committed log extends past `agreed`, the first entry of the tail differs from the committed record. Each
+//! entry's `chain` is a digest of the whole log up to that entry, so two logs can be compared at a single offset.
 //!
-//! Called by: the ledger.
+//! Compacted records still count as present, whether they were removed on this replica or on the leader that it fetched from. If an
+//! offset is missing within or between batches and some replica's log cleaner removed it, the committed record takes its place.
+//! `gaps` lists these offsets.
 
 mod entry;
 mod read_back;
@@ -24,36 +25,36 @@ use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
 
-/// Why an append does not continue the log.
+/// The way in which an append fails to continue from the log end offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::check) enum Misfit {
-    /// It skipped the offsets from this one on.
+    /// The append left a gap that starts at this offset.
     Hole(Offset),
-    /// It wrote an offset that the log already had.
+    /// The append wrote an offset that the log already contained.
     Overlap(Offset),
 }
 
 /// The result of an append.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Written {
-    /// Set if it does not continue the log.
+    /// The gap or overlap that the append caused, if any.
     pub(in crate::check) misfit: Option<Misfit>,
-    /// The offsets before it and in it that a cleaner had removed.
+    /// The offsets before and within the batch that a log cleaner had removed.
     pub(in crate::check) filled: Vec<Offset>,
 }
 
-/// The ISR of a replica that acts as leader, as it reports it.
+/// The ISR state that a leader reports.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::check) struct LeaderQuorum {
-    /// The committed ISR, as it knows it.
+    /// The leader's view of the committed ISR.
     pub(in crate::check) isr: BrokerSet,
-    /// The maximal ISR: also the members that it proposed. Its high watermark waits for them.
+    /// The maximal ISR, which also includes proposed members. The high watermark waits for all replicas in this set.
     pub(in crate::check) maximal: BrokerSet,
-    /// The partition epoch that it knows; `None` until it reports one.
+    /// The leader's view of the partition epoch, or `None` until the leader reports it.
     pub(in crate::check) partition_epoch: Option<PartitionEpoch>,
-    /// Members whose disks have lost data since they joined.
+    /// The members whose disks have lost data since they joined the ISR.
     pub(in crate::check) excused: BrokerSet,
-    /// Its last proposal, and when it was made.
+    /// The leader's latest ISR proposal and the step at which it was made.
     pub(in crate::check) proposed: Option<(BrokerSet, Step)>,
 }
 
@@ -62,57 +63,58 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) process: ProcessId,
     /// The log start offset.
     pub(in crate::check) start: Offset,
-    /// The offset below which records are not compared: its own log start offset has passed them, or that of the leader it copied.
+    /// The offset below which records are not compared, because the log start offset of this replica or of its leader has passed
+    /// them.
     pub(in crate::check) outgrown: Offset,
 
-    /// The high watermark that it knows.
+    /// The replica's local high watermark.
     pub(in crate::check) high_watermark: Offset,
-    /// All below is synced.
+    /// The offset below which all records have been synced to disk.
     pub(in crate::check) flushed: Offset,
-    /// The epoch in which it acts as leader, if it does.
+    /// The epoch in which the replica currently acts as the leader, if any.
     pub(in crate::check) leads: Option<LeaderEpoch>,
-    /// The last epoch in which it was the leader, with its high watermark then.
+    /// The last epoch in which the replica was the leader, and its high watermark in that epoch.
     pub(in crate::check) led: Option<(LeaderEpoch, Offset)>,
-    /// Its disk lost data and the committed ISR may still have it: it does not count.
+    /// Whether the replica is exempt from checks because its disk lost data while it may still be in the committed ISR.
     pub(in crate::check) is_suspect: bool,
-    /// It has registered again since its disk lost data.
+    /// Whether the broker has re-registered since its disk lost data.
     pub(in crate::check) has_registered: bool,
-    /// The committed leader epoch when its disk last lost data, or its log was deleted.
+    /// The committed leader epoch at the time that the replica last lost data or its log was deleted.
     pub(in crate::check) lost_in: Option<LeaderEpoch>,
-    /// Its files cannot be read or trusted, until the next recovery.
+    /// Whether the replica's files are unreadable or untrustworthy until the next recovery.
     pub(in crate::check) is_offline: bool,
-    /// Its process has restarted and has not reported a recovery of this log.
+    /// Whether the process has restarted without yet reporting a recovery of this log.
     pub(in crate::check) is_unread: bool,
-    /// It is leader or follower since its process started.
+    /// Whether the replica has become a leader or follower since its process started.
     pub(in crate::check) has_role: bool,
-    /// A write failed half-way, so that more may be on its disk than was reported.
+    /// Whether a write partially failed, so that the disk may hold more records than were reported.
     pub(in crate::check) may_hold_more: bool,
-    /// The ISR that it uses while it acts as leader.
+    /// The ISR state that the replica uses while it acts as the leader.
     pub(in crate::check) quorum: LeaderQuorum,
-    /// Its leader epoch cache, as far as it was reported.
+    /// The replica's leader epoch cache, as reported in events.
     pub(in crate::check) cache: EpochModel,
-    /// What its disk did since the last recovery.
+    /// The worst disk fault that has affected this log since the last recovery.
     pub(in crate::check) disk: DiskState,
-    /// Offsets that count as held only because a cleaner removed their records.
+    /// The offsets whose records a log cleaner removed but that still count as present.
     pub(in crate::check) gaps: Ranges,
-    /// Its cleaner works up to here (excluded) and may have removed more than was reported.
+    /// The end offset (exclusive) of a cleaning in progress, which may have removed more records than were reported.
     pub(in crate::check) cleaning_to: Option<Offset>,
-    /// The end (excluded) of the prefix that this log has in common with the committed log.
+    /// The end offset (exclusive) of the prefix that this log shares with the committed log.
     agreed: Offset,
-    /// The records from `agreed` to the log end offset: not committed yet, or diverging.
+    /// The records from `agreed` to the log end offset, which are uncommitted or divergent.
     tail: VecDeque<ComparedRecord>,
     /// Truncated or deleted records that may still be on the disk.
     remnants: Remnants,
 }
 
-/// What a disk did to a log since the last recovery.
+/// The damage that disk faults have done to a log since the last recovery.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::check) enum DiskState {
     #[default]
     Whole,
-    /// It lost unsynced bytes.
+    /// The disk lost unsynced data.
     LostUnsynced,
-    /// It returned other bytes than were written.
+    /// The disk returned different bytes than were written.
     Corrupted,
 }
 
@@ -144,17 +146,17 @@ impl LogCopy {
         }
     }
 
-    /// The log end offset.
+    /// Returns the log end offset.
     pub(in crate::check) fn end(&self) -> Offset {
         self.agreed.plus(self.tail.len() as u64)
     }
 
-    /// The end (excluded) of the part that equals the committed log.
+    /// Returns the end offset (exclusive) of the prefix that matches the committed log.
     pub(in crate::check) fn agreed(&self) -> Offset {
         self.agreed
     }
 
-    /// The entry at `offset`, unless it is outside the log.
+    /// Returns the entry at `offset`, or `None` if the offset is outside the log.
     pub(in crate::check) fn entry(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         if offset < self.start.max(self.outgrown) {
             return None;
@@ -165,12 +167,12 @@ impl LogCopy {
         usize::try_from(offset.since(self.agreed)).ok().and_then(|index| self.tail.get(index)).copied()
     }
 
-    /// The entry at `offset` that its last truncation or its deletion removed.
+    /// Returns the entry at `offset` that was removed by the last truncation or by the deletion of the log.
     pub(in crate::check) fn entry_cut_off(&self, offset: Offset) -> Option<ComparedRecord> {
         self.remnants.entry(self.end(), offset)
     }
 
-    /// The first offset of which anything is known: the log start, also of a deleted log.
+    /// Returns the first tracked offset, which is the log start offset even if the log was deleted.
     pub(in crate::check) fn known_from(&self) -> Offset {
         self.remnants.deleted_from().unwrap_or(self.start.max(self.outgrown))
     }
@@ -181,17 +183,17 @@ impl LogCopy {
         *self = Self { remnants: Remnants::of_deleted(self.start, held), gaps, lost_in: self.lost_in, ..Self::new(self.process) };
     }
 
-    /// Its disk loses data: the log until now is remembered.
+    /// Saves the current log before the disk loses data.
     pub(in crate::check) fn remember(&mut self) {
         self.remnants.remember(self.agreed, self.tail.clone());
     }
 
-    /// The entry at `offset` when its disk last lost data.
+    /// Returns the entry that was at `offset` just before the disk last lost data.
     pub(in crate::check) fn entry_before_loss(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         self.remnants.entry_before_loss(trunk, offset)
     }
 
-    /// Appends a batch at its offsets. The result says whether it continues the log.
+    /// Appends a batch at the batch's own offsets. The result reports any gap or overlap.
     pub(in crate::check) fn append(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, batch: &BatchFacts) -> Written {
         let mut written = Written::default();
         if self.remnants.replace_deleted() {
@@ -202,7 +204,7 @@ impl LogCopy {
             self.cut(trunk, batch.base);
             written.misfit = Some(Misfit::Overlap(batch.base));
         } else if let Some(missing) = (end.0..batch.base.0).map(Offset).find(|at| !self.fill(trunk, cleaned, *at, &mut written)) {
-            // An empty log may begin at any offset: a new replica starts at its leader's log start.
+            // An empty log may begin at any offset, because a new replica starts at the leader's log start offset.
             if end > self.start {
                 written.misfit = Some(Misfit::Hole(missing));
             }
@@ -219,7 +221,7 @@ impl LogCopy {
         written
     }
 
-    /// Adds the offsets up to `to` that are missing because a cleaner removed them. (Any other missing offset has no record.)
+    /// Fills in the compacted offsets below `to`. Any other missing offset is reported as a gap and gets a placeholder entry.
     fn fill_up_to(&mut self, to: Offset, trunk: &[ComparedRecord], cleaned: &Ranges, batch: &BatchFacts, written: &mut Written) {
         while self.end() < to {
             let at = self.end();
@@ -231,9 +233,9 @@ impl LogCopy {
         }
     }
 
-    /// Adds the committed record at its end, if a cleaner removed that.
+    /// Appends the committed record at `at` if a log cleaner removed that record. Returns whether the record was appended.
     fn fill(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, at: Offset, written: &mut Written) -> bool {
-        // Only while the log equals the committed one: then the missing record can only be the committed one.
+        // The missing record is known to be the committed record only while this log matches the committed log.
         let can = self.tail.is_empty() && self.agreed == at && entry_at(trunk, at).is_some() && cleaned.contains(at);
         if can {
             self.agreed = at.next();
@@ -243,9 +245,9 @@ impl LogCopy {
         can
     }
 
-    /// Records below `start` do not count: if the log differed from the committed one only there, it is equal now.
+    /// Stops comparing records below `start`. A log that diverged only below `start` then matches the committed log.
     pub(in crate::check) fn let_go_below(&mut self, trunk: &[ComparedRecord], start: Offset) {
-        let start = start.min(self.end()); // it may be far behind
+        let start = start.min(self.end()); // The replica may be lagging far behind.
         let is_committed = start.previous().is_some_and(|last| entry_at(trunk, last).is_some());
         if self.agreed >= start || !is_committed {
             return;
@@ -255,13 +257,13 @@ impl LogCopy {
         self.tail.clear();
         (self.agreed, self.outgrown) = (start, start);
         for entry in own {
-            // A chain covers the whole log below its record, and that is another one now.
+            // A chain digest covers all preceding records, so it must be recomputed for the new prefix.
             let next = entry.following(self.last_chain(trunk));
             self.push(trunk, next);
         }
     }
 
-    /// Truncates the log to `to` (excluded).
+    /// Truncates the log so that it ends at `to`.
     pub(in crate::check) fn cut(&mut self, trunk: &[ComparedRecord], to: Offset) {
         let removed = (to.0..self.end().0).map_while(|offset| self.entry(trunk, Offset(offset))).collect();
         self.remnants.cut(removed, &self.gaps, to);
@@ -279,7 +281,7 @@ impl LogCopy {
         self.high_watermark = self.high_watermark.min(to);
     }
 
-    /// Starts again, empty, at `start`.
+    /// Resets the log to an empty log that starts at `start`.
     pub(in crate::check) fn restart(&mut self, start: Offset) {
         (self.start, self.outgrown) = (start, Offset::ZERO);
         self.cache = EpochModel::unknown();
@@ -292,8 +294,8 @@ impl LogCopy {
         self.high_watermark = start;
     }
 
-    /// Moves the log start to `start`. A log that ends before it starts again there, and so does an empty log at a lower offset: it
-    /// gets the whole batch in whose middle it started.
+    /// Moves the log start offset to `start`. The log is reset if it ends before `start`. An empty log is also reset if `start` is
+    /// lower than its current start, which happens when the log started in the middle of a batch and then receives the whole batch.
     pub(in crate::check) fn advance_start(&mut self, trunk: &[ComparedRecord], start: Offset) {
         if start > self.end() || (start < self.start && self.start == self.end()) {
             self.restart(start);
@@ -303,7 +305,7 @@ impl LogCopy {
         }
     }
 
-    /// Compares its tail with the committed log, which has grown.
+    /// Advances `agreed` over the part of the tail that now matches the committed log.
     pub(in crate::check) fn settle(&mut self, trunk: &[ComparedRecord]) {
         while let Some(next) = self.tail.front() {
             if entry_at(trunk, self.agreed) != Some(*next) {
@@ -314,7 +316,7 @@ impl LogCopy {
         }
     }
 
-    /// Copies the committed log from `cut` on into its own tail, before the committed log is truncated there.
+    /// Copies the committed records at or after `cut` into the tail, before the committed log is truncated at `cut`.
     pub(in crate::check) fn unsettle(&mut self, trunk: &[ComparedRecord], cut: Offset) {
         while self.agreed > cut {
             let Some(last) = self.agreed.previous() else { return };
@@ -324,7 +326,7 @@ impl LogCopy {
         }
     }
 
-    /// The entries of its own tail from `from` on.
+    /// Returns the entries of the tail from `from` up to `to` (exclusive).
     pub(in crate::check) fn own_entries(&self, from: Offset, to: Offset) -> impl Iterator<Item = ComparedRecord> {
         let skip = usize::try_from(from.since(self.agreed)).unwrap_or(usize::MAX);
         let take = usize::try_from(to.since(from)).unwrap_or(usize::MAX);

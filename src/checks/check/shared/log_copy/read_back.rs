@@ -1,20 +1,18 @@
-//! One replica's log after a recovery from disk.
+//! Rebuilds a replica's log after recovery from disk.
 //!
-//! Invariant: offsets missing in the middle count as held as before, if a cleaner may have removed them; and records that were
-//! below the log start do not count again, whatever start the last checkpoint has.
-//!
-//! Called by: the ledger.
+//! Invariant: an offset that is missing in the middle of the log still counts as present if the log cleaner may have removed it.
+//! Records that were below the log start offset stay excluded, regardless of the start offset in the last checkpoint.
 
 use super::{ComparedRecord, DiskState, EpochModel, LogCopy, entry_at};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::{Digest, LeaderEpoch, Offset};
 
 impl LogCopy {
-    /// Replaces the log by the recovered one. Returns the offsets that are missing now and were not before.
+    /// Replaces the log with the recovered log. Returns the offsets that are newly missing.
     pub(in crate::check) fn recover(&mut self, trunk: &[ComparedRecord], recovery: &RecoveryFacts) -> Vec<Offset> {
         let old = self.clone();
         let first = recovery.batches.first().map_or(recovery.end, |batch| batch.base);
-        // The cleaner may have removed the first records, so that the first batch begins above the log start.
+        // The log cleaner may have removed the first records, so the first batch may begin above the log start offset.
         let first = if (recovery.start.0..first.0).all(|at| old.may_lack(Offset(at))) { first.min(recovery.start) } else { first };
         self.restart(first);
         let mut gone = Vec::new();
@@ -38,12 +36,12 @@ impl LogCopy {
         gone
     }
 
-    /// Whether an offset may be missing on its disk: it was missing before, or its cleaner was at work there.
+    /// Returns whether an offset may be missing on disk, either because it was already missing or because a cleaning covered it.
     pub(in crate::check) fn may_lack(&self, offset: Offset) -> bool {
         self.lacked(offset) || self.cleaning_to.is_some_and(|to| offset < to)
     }
 
-    /// Whether it was missing on its disk before, in the log or in its last truncated tail.
+    /// Returns whether an offset was already missing from the log or from the most recently truncated tail.
     fn lacked(&self, offset: Offset) -> bool {
         self.gaps.contains(offset) || self.remnants.lacked(offset)
     }

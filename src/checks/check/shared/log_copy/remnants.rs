@@ -1,9 +1,7 @@
-//! What a log had before it was truncated or deleted, or its disk lost data.
+//! Remembers the records that a [`LogCopy`](super::LogCopy) had before a truncation, a deletion or data loss.
 //!
-//! Such records may still be on the disk, and come back with the next start: a truncation is reported before it is done, and a
-//! deletion before it is durable.
-//!
-//! Called by: [`LogCopy`](super::LogCopy).
+//! These records may still be on disk and can reappear after a restart. A truncation is reported before it is performed, and a
+//! deletion is reported before it is durable.
 
 use std::collections::VecDeque;
 
@@ -14,13 +12,13 @@ use tribunal_model::ids::Offset;
 /// Records that a replica has truncated, deleted or lost, and that log recovery may find on its disk again.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Remnants {
-    /// The tail that the last truncation removed, until the next append.
+    /// The records that the last truncation removed. The list is cleared by the next append.
     cut_off: Vec<ComparedRecord>,
-    /// The offsets in that tail that a cleaner had removed.
+    /// The offsets in the truncated tail that a log cleaner had removed.
     cut_off_gaps: Ranges,
-    /// The log when it was deleted, and its start, until a new one is created: a power failure may bring it back.
+    /// The start offset and records of the deleted log, which a power failure can restore until a new log is created.
     deleted: Option<(Offset, Vec<ComparedRecord>)>,
-    /// The log when its disk last lost data: up to where it was like the committed log, and the rest.
+    /// The log just before the disk last lost data, stored as the end of the committed prefix and the remaining tail.
     before_loss: Option<(Offset, VecDeque<ComparedRecord>)>,
 }
 
@@ -29,17 +27,17 @@ impl Remnants {
         Self { deleted: Some((start, entries)), ..Self::default() }
     }
 
-    /// The start of the log that was deleted.
+    /// Returns the start offset of the deleted log.
     pub(super) fn deleted_from(&self) -> Option<Offset> {
         self.deleted.as_ref().map(|(start, _)| *start)
     }
 
-    /// A new log replaces the deleted one, whose files cannot come back any more. Returns whether there was one.
+    /// Discards the deleted log because a new log has replaced its files. Returns whether there was a deleted log.
     pub(super) fn replace_deleted(&mut self) -> bool {
         self.deleted.take().is_some()
     }
 
-    /// The record at `offset` that the last truncation or the deletion removed. The log ends at `end` now.
+    /// Returns the record at `offset` that the last truncation or the deletion removed. `end` is the current log end offset.
     pub(super) fn entry(&self, end: Offset, offset: Offset) -> Option<ComparedRecord> {
         let (base, entries) = match &self.deleted {
             Some((start, entries)) => (*start, entries),
@@ -49,31 +47,31 @@ impl Remnants {
         usize::try_from(index).ok().and_then(|index| entries.get(index)).copied()
     }
 
-    /// The log was truncated to `to`, and had these records there.
+    /// Saves the records that were removed when the log was truncated to `to`.
     pub(super) fn cut(&mut self, mut removed: Vec<ComparedRecord>, gaps: &Ranges, to: Offset) {
-        // Without an append in between, the disk may still have what several truncations removed.
+        // If nothing was appended in between, the disk may still hold the records from several truncations.
         removed.append(&mut self.cut_off);
         self.cut_off = removed;
         self.cut_off_gaps.extend(gaps, to);
     }
 
-    /// What was truncated cannot come back any more.
+    /// Discards the truncated records, which can no longer reappear.
     pub(super) fn forget_cut(&mut self) {
         self.cut_off.clear();
         self.cut_off_gaps = Ranges::default();
     }
 
-    /// Whether the truncated tail had no record there, because a cleaner had removed it.
+    /// Returns whether the truncated tail had no record at `offset` because a log cleaner had removed it.
     pub(super) fn lacked(&self, offset: Offset) -> bool {
         self.cut_off_gaps.contains(offset)
     }
 
-    /// Its disk loses data: the log until now is remembered.
+    /// Saves the current log before the disk loses data.
     pub(super) fn remember(&mut self, agreed: Offset, tail: VecDeque<ComparedRecord>) {
         self.before_loss = Some((agreed, tail));
     }
 
-    /// The record at `offset` when the disk last lost data.
+    /// Returns the record that was at `offset` just before the disk last lost data.
     pub(super) fn entry_before_loss(&self, trunk: &[ComparedRecord], offset: Offset) -> Option<ComparedRecord> {
         let (agreed, tail) = self.before_loss.as_ref()?;
         if offset < *agreed {

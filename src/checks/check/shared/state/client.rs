@@ -1,4 +1,4 @@
-//! Sends, their answers, and polls; what members of groups do.
+//! Applies client events: sends, acknowledgments, polls and group membership changes.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
@@ -10,7 +10,7 @@ use tribunal_model::ids::{ProcessId, TopicPartition};
 
 impl SharedState {
     pub(super) fn apply_network(&mut self, event: &Event, fact: &NetworkFact) {
-        // A broker stores a repeated request twice, unless the producer's sequence numbers show it (KIP-98).
+        // A broker stores a duplicated request twice unless the producer's sequence numbers identify it as a duplicate (KIP-98).
         if let (NetworkFact::MessageDuplicated { .. }, ProcessId::Client(_)) = (fact, event.process)
             && !self.promises.idempotent.contains(&event.process)
         {
@@ -31,7 +31,7 @@ impl SharedState {
             }
             ClientFact::SendAcknowledged { partition, send, acks, offset, digest, .. } => {
                 self.sends.finish(event.process, *partition, *send);
-                // With acks=0 the producer never learns an offset, and Kafka promises nothing.
+                // With acks=0, the producer never learns the offset, and Kafka provides no guarantee.
                 if let Some(offset) = *offset {
                     let (digest, producer, step) = (*digest, event.process, event.step);
                     let record = AckedRecord { offset, digest, producer, send: *send, acks: *acks, step };
@@ -72,7 +72,7 @@ impl SharedState {
         }
     }
 
-    /// A record that was read counts as committed: it must not be lost.
+    /// Treats the polled records as committed, because a record that a consumer has read must not be lost.
     fn expose(&mut self, checks: &mut Listeners<'_>, poll: &PollFacts) {
         let Some(last) = poll.records.last() else { return };
         let exposed_by = self.ledger.partition_mut(poll.partition).exposed_by(last.offset, last.digest);
@@ -88,7 +88,7 @@ impl SharedState {
                 self.quiet.disturb(event.at);
             }
             ClientFact::GroupJoined { group, member, epoch } => self.groups.join(event.process, group, member, *epoch),
-            // After these errors a consumer joins again; after others it gives up.
+            // A consumer rejoins after the errors listed here and stops after any other error.
             ClientFact::MembershipLost { code, .. }
                 if !matches!(code, ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration | ErrorCode::FencedMemberEpoch) =>
             {
@@ -96,7 +96,7 @@ impl SharedState {
             }
             ClientFact::PartitionsAssigned { group, partitions, .. } => self.groups.assign(event.process, group, partitions),
             ClientFact::PartitionsRevoked { group, partitions, .. } | ClientFact::PartitionsLost { group, partitions, .. } => {
-                // First, because `idle_times` looks for an owner that is left.
+                // Remove the partitions first, because `idle_times` looks for a remaining owner.
                 self.groups.give_back(event.process, partitions);
                 self.idle_times.begin(event.at, &self.groups, group, partitions);
             }
@@ -104,14 +104,14 @@ impl SharedState {
                 self.groups.leave(event.process);
                 self.quiet.disturb(event.at);
             }
-            // The heartbeat thread leaves the group (KIP-62). The application still has its partitions, and learns of it at its
-            // next poll.
+            // The heartbeat thread leaves the group (KIP-62). The application keeps its partitions until it finds out at its next
+            // poll.
             ClientFact::PollOverdue { .. } => self.groups.go_silent(event.process),
             _ => {}
         }
     }
 
-    /// A process died. If it was in a group, its partitions have no owner now.
+    /// Handles the termination of a process. If the process was a group member, its partitions no longer have an owner.
     pub(super) fn end_member(&mut self, event: &Event) {
         if let Some(consumer) = self.groups.end(event.process) {
             let owned: Vec<TopicPartition> = consumer.owned.into_iter().collect();

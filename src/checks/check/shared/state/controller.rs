@@ -1,4 +1,4 @@
-//! The controller's decisions.
+//! Applies controller events.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use crate::check::change::ObservedChange;
 use tribunal_model::event::{ControllerFact, PartitionFacts, is_internal};
 use tribunal_model::ids::{BrokerId, BrokerSet, TopicId, TopicPartition};
 
-/// The setting that allows acknowledged records to be lost, whenever it is set.
+/// The setting that allows acknowledged records to be lost, even if it is enabled only later in the run.
 const UNCLEAN: &str = "unclean.leader.election.enable";
 
 impl SharedState {
@@ -36,7 +36,7 @@ impl SharedState {
             }
             ControllerFact::ConfigChanged { change } => {
                 let allows_any_leader = change.key == UNCLEAN && change.value.as_deref() == Some("true");
-                // For the rest of the run: what is lost while the setting is on does not come back when it is off again.
+                // The flag stays set for the rest of the run, because disabling the setting does not restore lost records.
                 self.promises.unclean_leader_election |= allows_any_leader;
                 for topic in self.keeping.change(change, self.live.metadata_end) {
                     checks.notify(self, ObservedChange::TopicConfigured { topic });
@@ -49,7 +49,7 @@ impl SharedState {
         }
     }
 
-    /// Groups may get other assignments, but for an internal topic.
+    /// Allows groups to receive new assignments after a topic change, unless the topic is internal.
     fn notice_topics(&mut self, topic: TopicId) {
         if !is_internal(&self.names.topic(topic)) && self.groups.all().next().is_some() {
             self.quiet.change_topics();
@@ -59,11 +59,11 @@ impl SharedState {
     fn change_partition(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, now: &Arc<PartitionFacts>) {
         let ledger = self.ledger.partition_mut(partition);
         if !ledger.is_news(now) {
-            return; // A restarted or new controller repeats facts that may not have been emitted.
+            return; // A new or restarted controller re-emits changes that may not have been reported.
         }
         let before = ledger.facts.clone();
         ledger.change(Arc::clone(now));
-        // First, because a loss does not count as a violation after this.
+        // Do this before notifying the checks, so that they do not report the loss as a violation.
         if before.as_ref().is_some_and(|before| is_beyond_promise(before, now, self.unclean_shutdowns)) {
             ledger.lose_candidates();
         }
@@ -72,8 +72,8 @@ impl SharedState {
     }
 }
 
-/// Whether all replicas that were eligible had an unclean shutdown. Then the partition has no leader, or the last known one,
-/// whatever its log has (KIP-966).
+/// Returns whether all previously eligible replicas shut down uncleanly. The partition then either has no leader or elects the last
+/// known leader, regardless of what its log contains (KIP-966).
 fn is_beyond_promise(before: &PartitionFacts, now: &PartitionFacts, unclean_shutdowns: BrokerSet) -> bool {
     let candidates = before.isr.union(before.elr);
     let is_left = |broker: BrokerId| candidates.contains(broker) && now.isr.union(now.elr).contains(broker);

@@ -1,4 +1,4 @@
-//! Group coordinators.
+//! Applies group coordinator events.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;

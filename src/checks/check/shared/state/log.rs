@@ -1,4 +1,4 @@
-//! Appends, truncations, flushes and recoveries of logs.
+//! Applies log events: appends, truncations, flushes and recoveries.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
@@ -25,7 +25,7 @@ impl SharedState {
             }
             LogFact::LogStartAdvanced { partition, new, .. } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                // A follower whose log ends below its leader's log start drops all of it and begins there
+                // A follower whose log ends below the leader's log start offset discards its log and restarts at that offset
                 // (`UnifiedLog.truncateFullyAndStartAt`).
                 let is_anew = ledger.copy(event.process).is_some_and(|copy| *new > copy.end());
                 ledger.advance_start(event.process, *new);
@@ -37,13 +37,13 @@ impl SharedState {
                 checks.notify(self, ObservedChange::EpochStarting { partition: *partition, epoch: *epoch, start: *start });
                 self.ledger.partition_mut(*partition).copy_mut(event.process).cache.start(*epoch, *start);
             }
-            // The deletion of a replica is no loss if the controller has removed it from the partition.
+            // Deleting a replica is not data loss if the controller has removed the replica from the partition.
             LogFact::LogDeleted { partition } => {
                 self.ledger.partition_mut(*partition).delete_copy(event.process);
                 checks.notify(self, ObservedChange::LogDeleted { partition: *partition });
                 self.compare_isr(checks, *partition);
             }
-            // A new log in the place of an old one means that all of it was lost, as if an empty log had been recovered.
+            // If a new log replaces an existing log, all records were lost, as if an empty log had been recovered.
             LogFact::LogCreated { partition } => {
                 let copy = self.ledger.partition_mut(*partition).copy(event.process);
                 if copy.is_some_and(|copy| copy.end() > Offset::ZERO) {
@@ -57,8 +57,8 @@ impl SharedState {
         }
     }
 
-    /// When the disk kept not even the folder of a log, the log is created again instead of recovered, and no event says so. It
-    /// shows when the restarted broker reports an earlier log end than before.
+    /// Detects a log that was recreated instead of recovered because its directory was lost. No event reports this case, so it is
+    /// inferred when the restarted broker reports a lower log end offset than before.
     pub(super) fn note_begun_empty(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, end: Offset) {
         let copy = self.ledger.partition_mut(partition).copy_mut(checks.event.process);
         if !std::mem::take(&mut copy.is_unread) || end >= copy.end() {

@@ -1,10 +1,9 @@
-//! The state that all checks share: what is known of a run from its events.
+//! The state that all checks share, derived from the events of a run.
 //!
-//! One file per subject of events. Each event changes the state, and the checks are told of each [`ObservedChange`] when it has happened.
+//! Each submodule applies one category of events. As an event changes the state, the checks are notified of each
+//! [`ObservedChange`].
 //!
-//! Invariant: only this folder changes the state. Checks read it.
-//!
-//! Called by: `Checks`.
+//! Invariant: only the code in this directory modifies the state. Checks have read-only access.
 
 mod client;
 mod controller;
@@ -41,34 +40,34 @@ use tribunal_model::time::{Duration, Instant};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct SharedState {
-    /// What the run's settings promise.
+    /// The guarantees that the run's configuration provides.
     pub(in crate::check) promises: Promises,
     pub(in crate::check) counts: Counts,
-    /// How long the metadata quorum had a leader.
+    /// The leadership history of the metadata quorum.
     pub(in crate::check) quorum_time: QuorumTime,
     pub(in crate::check) names: Names,
-    /// Which processes are up.
+    /// The processes that are running.
     pub(in crate::check) live: Liveness,
-    /// The committed records, and each replica's copy.
+    /// The committed records and each replica's log.
     pub(in crate::check) ledger: Ledger,
-    /// What producers have sent.
+    /// The records that producers have sent.
     pub(in crate::check) sends: ClientSends,
     pub(in crate::check) groups: ObservedGroups,
     pub(in crate::check) idle_times: IdleTimes,
-    /// The rules of retention and compaction, and the clocks by which they are applied.
+    /// The retention and compaction settings, and the clocks that brokers use to apply them.
     pub(in crate::check) keeping: Keeping,
-    /// The transactions as applications know them.
+    /// The applications' view of their transactions.
     pub(in crate::check) applications: ApplicationTransactions,
-    /// The transactions as their coordinators know them.
+    /// The coordinators' view of the transactions.
     pub(in crate::check) coordinated: CoordinatedIds,
-    /// Topics with the name of a deleted one, and since when.
+    /// The recreated topics, each with its creation time.
     pub(in crate::check) made_again: SortedMap<TopicId, Instant>,
     quiet: QuietTime,
     /// Brokers that registered after an unclean shutdown.
     unclean_shutdowns: BrokerSet,
 }
 
-/// The checks, while an event changes the state.
+/// The checks to notify while an event is being applied.
 pub(in crate::check) struct Listeners<'a> {
     pub(in crate::check) event: &'a Event,
     pub(in crate::check) checks: &'a mut CheckList,
@@ -80,12 +79,12 @@ impl Listeners<'_> {
     }
 }
 
-/// How long members of the consumer protocol may read on by name in a topic that was made again: until their next heartbeats, and the
-/// commits that follow.
+/// The time for which members that use the consumer protocol may keep reading a recreated topic by name. This time covers their
+/// next heartbeats and the commits that follow.
 const BY_NAME: Duration = Duration::from_secs(10);
 
 impl SharedState {
-    /// Of a topic that was made again: where the partition of the deleted one ended.
+    /// Returns the end offset of the corresponding partition in the deleted topic, if `partition` belongs to a recreated topic.
     pub(in crate::check) fn old_end(&self, partition: TopicPartition) -> Option<Offset> {
         self.made_again.get(&partition.topic)?;
         let name = self.names.topic(partition.topic);
@@ -94,8 +93,8 @@ impl SharedState {
         ends.filter(|ledger| ledger.is_deleted).map(PartitionLedger::committed_end).max()
     }
 
-    /// Whether two members may have a partition of a topic that was made again: its coordinator (consumer protocol) knows owners by the
-    /// topic's id, and the members know them by its name.
+    /// Returns the known bug that lets two members own a partition of a recreated topic, if that bug applies. Under the consumer
+    /// protocol, the coordinator identifies topics by ID while the members use names.
     pub(in crate::check) fn owners_by_name(&self, now: Instant, group: &GroupId, partition: TopicPartition) -> Option<KafkaFault> {
         let is_new = self.made_again.get(&partition.topic).is_some_and(|since| now.since(*since) < BY_NAME);
         let has_targets = self.groups.group(group).is_some_and(|group| group.kind() == GroupKind::Consumer);
@@ -106,7 +105,8 @@ impl SharedState {
         Self { keeping: Keeping::new(&promises), quiet: QuietTime::new(&promises), promises, ..Self::default() }
     }
 
-    /// The process of an event is awake, whatever it did before. This comes first: what is due is looked for among processes at work.
+    /// Ends any disk stall of the process that emitted the event. This method must run first, because the deadline checks consider
+    /// only active processes.
     #[inline(always)]
     pub(in crate::check) fn wake(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
@@ -116,11 +116,11 @@ impl SharedState {
         }
     }
 
-    /// Takes an event up.
+    /// Applies an event to the shared state.
     #[inline(always)]
     pub(in crate::check) fn apply(&mut self, checks: &mut Listeners<'_>) {
         let event = checks.event;
-        // Before the event counts: it may be the next disturbance, and the state at the end of the quiet time is meant.
+        // Evaluate the state at the end of the quiet period before applying the event, which may be the next disruption.
         if self.quiet.is_due(event.at) {
             self.examine(checks);
         }
@@ -154,16 +154,16 @@ impl SharedState {
         }
     }
 
-    /// Compares every leader of a partition with the replicas that may be elected in its place.
+    /// Compares every leader of a partition with the replicas that could be elected to replace it.
     fn compare_isr(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition) {
-        // The metadata log has no ISR: a majority of the voters commits (KIP-595).
+        // The metadata log has no ISR, because a majority of the voters commits each record (KIP-595).
         if let Some(ledger) = self.ledger.partition(partition).filter(|ledger| ledger.is_data()) {
             let comparison = IsrComparison::of(ledger);
             checks.notify(self, ObservedChange::IsrCompared { partition, comparison: &comparison });
         }
     }
 
-    /// The log of `leader`, which leads in `epoch`, is committed below `end`.
+    /// Commits the records below `end` in the log of `leader`, which is the leader of `epoch`.
     fn commit(
         &mut self,
         checks: &mut Listeners<'_>,
@@ -183,7 +183,7 @@ impl SharedState {
     }
 }
 
-/// Whether a process emitted this fact itself, and so is awake.
+/// Returns whether the process emitted this event itself, which shows that the process is not stalled.
 fn is_of_a_machine(fact: &Fact) -> bool {
     match fact {
         Fact::Log(_)

@@ -1,4 +1,4 @@
-//! The metadata quorum.
+//! Applies metadata quorum events.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
@@ -39,7 +39,7 @@ impl SharedState {
         checks.notify(self, ObservedChange::BecameLeader { partition: TopicPartition::METADATA, epoch });
     }
 
-    /// The copy of the log begins at the end of the snapshot now, with or without a truncation before.
+    /// Restarts the node's metadata log at the end of the snapshot, whether or not a truncation was reported first.
     fn install_snapshot(&mut self, event: &Event, end: Offset) {
         let copy = self.ledger.partition_mut(TopicPartition::METADATA).copy_mut(event.process);
         if copy.end() != end || copy.start != end {

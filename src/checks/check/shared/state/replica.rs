@@ -1,4 +1,4 @@
-//! Leaders, followers, high watermarks and ISRs.
+//! Applies replica events: leader and follower transitions, high watermark updates and ISR changes.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
@@ -27,13 +27,13 @@ impl SharedState {
                 self.commit(checks, *partition, event.process, *epoch, *new);
                 self.compare_isr(checks, *partition);
             }
-            // A follower repeats what its leader has reported. That commits nothing more.
+            // A follower only adopts the high watermark that its leader already reported, so no additional records are committed.
             ReplicaFact::HighWatermarkLearned { partition, new, .. } => {
                 self.ledger.partition_mut(*partition).copy_mut(event.process).high_watermark = *new;
             }
             ReplicaFact::ProduceCommitted { partition, last, .. } => {
                 let ledger = self.ledger.partition_mut(*partition);
-                // The producer learns that these records are committed, so they must be kept from here on.
+                // The producer learns that these records are committed, so they must not be lost after this point.
                 if let Some(epoch) = ledger.copy(event.process).and_then(|copy| copy.leads) {
                     self.commit(checks, *partition, event.process, epoch, last.next());
                 }
@@ -45,8 +45,8 @@ impl SharedState {
             }
             ReplicaFact::IsrAdopted { partition, isr, maximal, partition_epoch, .. } => {
                 let quorum = &mut self.ledger.partition_mut(*partition).copy_mut(event.process).quorum;
-                // Once the leader has left a replica out of the ISR, it takes it back only with all records: the loss is no excuse
-                // any more.
+                // A replica that the leader has removed from the ISR can rejoin only with all records, so its data loss no longer
+                // exempts it.
                 let excused = quorum.excused.iter().filter(|broker| isr.contains(*broker)).collect();
                 (quorum.isr, quorum.maximal, quorum.partition_epoch, quorum.excused) =
                     (*isr, *maximal, Some(*partition_epoch), excused);
@@ -56,7 +56,7 @@ impl SharedState {
                 ledger.forget_role(event.process);
                 ledger.copy_mut(event.process).is_offline = true;
             }
-            // It changes nothing here, and a check looks the partition up.
+            // The event changes no state, but a check looks up the partition, so its ledger must exist.
             ReplicaFact::StableOffsetHeld { partition, .. } => {
                 self.ledger.partition_mut(*partition);
             }
@@ -78,19 +78,19 @@ impl SharedState {
         let is_newest = ledger.become_leader(process, epoch, high_watermark);
         let copy = ledger.copy_mut(process);
         copy.has_role = true;
-        // A new leader has no proposal in flight, so its maximal ISR is the committed one (KIP-497).
+        // A new leader has no proposal in flight, so its maximal ISR equals the committed ISR (KIP-497).
         (copy.quorum.isr, copy.quorum.maximal) = (isr, isr);
         checks.notify(self, ObservedChange::BecameLeader { partition, epoch });
         self.compare_isr(checks, partition);
-        // A broker that takes an older epoch acts on old metadata. Clients go to the newest leader, so only its log decides what
-        // is lost.
+        // A broker that becomes the leader of an older epoch is acting on stale metadata. Clients use the newest leader, so only
+        // that leader's log determines which records are lost.
         if !is_newest {
             return;
         }
         let ended = self.ledger.partition_mut(partition).lead_transactions(process, epoch);
         self.end_transactions(checks, partition, &ended);
         checks.notify(self, ObservedChange::Leads { partition });
-        // After the loss was judged: from here on the log of the new leader decides what is committed.
+        // The checks have now evaluated any loss, so the new leader's log becomes the basis of the committed log.
         let ledger = self.ledger.partition_mut(partition);
         let lost = ledger.abandon_lost(process);
         let from = ledger.committed_end();

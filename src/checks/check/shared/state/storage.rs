@@ -1,4 +1,4 @@
-//! Cleanings of logs.
+//! Applies log cleaner events.
 
 use super::SharedState;
 use tribunal_model::event::{Event, LogFact};
@@ -17,8 +17,8 @@ impl SharedState {
                 self.ledger.partition_mut(*partition).copy_mut(event.process).cleaning_to = None;
             }
             LogFact::SwapRecovered { partition, was_completed: true, .. } => {
-                // The broker died between the swap of the cleaned segments and its report, so records may be missing without an
-                // event.
+                // The broker crashed after swapping in the cleaned segments but before reporting the swap, so records may be
+                // missing without a corresponding event.
                 let copy = self.ledger.partition_mut(*partition).copy_mut(event.process);
                 copy.cleaning_to = copy.cleaning_to.max(Some(copy.agreed()));
             }

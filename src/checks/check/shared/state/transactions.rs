@@ -1,4 +1,4 @@
-//! Transactions in logs.
+//! Applies log events that concern transactions.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
@@ -7,7 +7,7 @@ use tribunal_model::event::LogFact;
 use tribunal_model::ids::{Offset, TopicPartition};
 
 impl SharedState {
-    /// Before the ledger applies the event.
+    /// Updates a partition's transaction state. This method must run before the ledger applies the event.
     pub(super) fn apply_log_transaction(&mut self, checks: &mut Listeners<'_>, fact: &LogFact) {
         match fact {
             LogFact::RecordsAppended { partition, batch } => self.ledger.partition_mut(*partition).transactions.append(batch),
@@ -22,7 +22,7 @@ impl SharedState {
         }
     }
 
-    /// Transactions have ended in the log of the process that this event is of.
+    /// Handles transactions that ended in the log of the process that emitted the current event.
     pub(super) fn end_transactions(&mut self, checks: &mut Listeners<'_>, partition: TopicPartition, ended: &[EndedTransaction]) {
         for EndedTransaction { is_committed, batches } in ended {
             let fate = if *is_committed { Fate::Committed } else { Fate::Aborted };

@@ -1,4 +1,4 @@
-//! Processes, disks and faults.
+//! Applies events about processes, disks and injected faults.
 
 use super::{Listeners, SharedState};
 use crate::check::change::ObservedChange;
@@ -53,11 +53,11 @@ impl SharedState {
         self.quiet.disturb(event.at);
     }
 
-    /// A disk call failed. The log may hold less (or more) than reported.
+    /// Handles a disk fault, after which the log may contain fewer or more records than were reported.
     fn fail_disk(&mut self, checks: &mut Listeners<'_>, file: FilePath, fault: DiskFault) {
         let event = checks.event;
         match fault {
-            // A part of the write may be on the disk, and the next recovery may find records that were never reported.
+            // Part of the write may have reached the disk, so the next recovery may find records that were never reported.
             DiskFault::WriteFailed | DiskFault::Full => {
                 if let Some(partition) = log_of(file) {
                     self.ledger.partition_mut(partition).copy_mut(event.process).may_hold_more = true;
@@ -66,17 +66,17 @@ impl SharedState {
             DiskFault::SyncLied => {
                 if let Some(partition) = log_of(file) {
                     let copy = self.ledger.partition_mut(partition).copy_mut(event.process);
-                    // Which syncs were real is unknown, so none of them counts.
+                    // There is no way to tell which syncs took effect, so no records are treated as synced.
                     copy.flushed = copy.start;
                 }
-                // The entry of a log's folder is durable only after a sync of its parent: whole logs may be missing after a power
-                // failure.
+                // A log's directory entry is durable only after the parent directory is synced, so entire logs may be missing after
+                // a power failure.
                 if let Folder::Root(_) = file.folder {
                     self.ledger.doubt_folders(event.process);
                 }
                 self.forgive(checks, file);
             }
-            // After a failed sync the kernel may drop the unwritten pages, so a later sync that succeeds proves nothing about them.
+            // After a failed sync, the kernel may drop the dirty pages, so a later successful sync does not make them durable.
             DiskFault::SyncFailed => self.suspect(event.process, file, DiskState::LostUnsynced),
             DiskFault::MisdirectedWrite | DiskFault::BitRot | DiskFault::ShortRead => {
                 self.suspect(event.process, file, DiskState::Corrupted);
@@ -93,7 +93,8 @@ impl SharedState {
         }
     }
 
-    /// The event of a disk's fault comes after its consequences of the same turn: findings that it explains are taken back.
+    /// Withdraws the violations that a disk fault explains. The fault's event is emitted after the events that it caused in the
+    /// same `step` call.
     fn forgive(&self, checks: &mut Listeners<'_>, file: FilePath) {
         if let Some(partition) = log_of(file) {
             checks.notify(self, ObservedChange::DiskLied { partition });
@@ -101,7 +102,7 @@ impl SharedState {
     }
 }
 
-/// The partition whose records are in this file.
+/// Returns the partition whose records are stored in this file.
 fn log_of(file: FilePath) -> Option<TopicPartition> {
     match (file.folder, file.name) {
         (Folder::Log(_, partition), FileName::Segment(_)) => Some(partition),
