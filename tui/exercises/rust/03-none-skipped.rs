@@ -1,4 +1,4 @@
-//! A property of a group: its events.
+//! Decodes the consumer group events that the `none_skipped` property receives.
 
 use kafka::answer::none_skipped as property;
 use kafka::{GroupEvent as Event, Offset};

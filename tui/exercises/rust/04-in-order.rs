@@ -1,4 +1,4 @@
-//! A property of what a producer sends: its events.
+//! Decodes the producer events that the `in_order` property receives.
 
 use kafka::answer::in_order as property;
 use kafka::{Offset, RecordId, SendEvent as Event};

@@ -1,4 +1,4 @@
-//! A property of what a producer sends: its events.
+//! Decodes the producer events that the `stored_once` property receives.
 
 use kafka::answer::stored_once as property;
 use kafka::{Offset, RecordId, SendEvent as Event};

@@ -1,4 +1,4 @@
-//! The high watermark: what the harness asks, and how it says it.
+//! Test inputs and output formatting for the high watermark exercise.
 
 use std::fmt;
 
@@ -41,7 +41,8 @@ pub fn shown(reply: &Reply) -> String {
     reply.0.to_string()
 }
 
-/// Up to three followers: each has not fetched yet, is behind, or has everything; and each counts or does not.
+/// Generates inputs with up to three followers. Each follower has not fetched yet, is behind or is caught up, and is either in sync
+/// or out of sync.
 pub fn situations(seed: u64) -> Vec<Question> {
     let low = seed % 7 + 1;
     let high = low + seed / 7 % 5 + 1;
@@ -64,16 +65,16 @@ pub fn situations(seed: u64) -> Vec<Question> {
 
 impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "The leader's log ends at {}", self.leader_end.0)?;
+        write!(f, "The leader's log end offset is {}", self.leader_end.0)?;
         for follower in &self.followers {
             let broker = follower.broker.0;
             match follower.end {
-                Some(end) => write!(f, ", b{broker}'s at {}", end.0)?,
+                Some(end) => write!(f, ", b{broker}'s is {}", end.0)?,
                 None => write!(f, ", b{broker} has not fetched yet")?,
             }
         }
         let counting = self.followers.iter().filter(|follower| self.counting.contains(follower.broker));
         let names: Vec<_> = counting.map(|follower| format!("b{}", follower.broker.0)).collect();
-        write!(f, "; {}", if names.is_empty() { "no follower counts".to_owned() } else { format!("counting: {}", names.join(" ")) })
+        write!(f, "; {}", if names.is_empty() { "no follower is in sync".to_owned() } else { format!("in-sync followers: {}", names.join(" ")) })
     }
 }

@@ -1,4 +1,4 @@
-//! A property of a log: its events.
+//! Decodes the log events that the `all_kept` property receives.
 
 use kafka::answer::all_kept as property;
 use kafka::{Acks, BrokerId, LogEvent as Event, Offset};

@@ -1,4 +1,4 @@
-//! The end offset of an epoch: what the harness asks, and how it says it.
+//! Test inputs and output formatting for the leader epoch end offset exercise.
 
 use std::fmt;
 
@@ -34,10 +34,11 @@ pub fn written(reply: &Reply) -> String {
 }
 
 pub fn shown(reply: &Reply) -> String {
-    reply.map_or_else(|| "None".to_owned(), |(epoch, end)| format!("epoch {} ends at {}", epoch.0, end.0))
+    reply.map_or_else(|| "None".to_owned(), |(epoch, end)| format!("epoch {} ends at offset {}", epoch.0, end.0))
 }
 
-/// Logs with up to three epochs, with and without gaps between them, and each epoch that could be asked for.
+/// Generates logs with up to three epochs, with and without gaps between the epochs, and pairs each log with every epoch that a
+/// follower could request.
 pub fn situations(seed: u64) -> Vec<Question> {
     let first = (seed % 3) as u32 + 1;
     let length = seed / 3 % 4 + 2;
@@ -61,8 +62,8 @@ pub fn situations(seed: u64) -> Vec<Question> {
 
 impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let epochs: Vec<_> = self.epochs.iter().map(|entry| format!("epoch {} from {}", entry.epoch.0, entry.start.0)).collect();
+        let epochs: Vec<_> = self.epochs.iter().map(|entry| format!("epoch {} starting at offset {}", entry.epoch.0, entry.start.0)).collect();
         let epochs = if epochs.is_empty() { "no epochs".to_owned() } else { epochs.join(", ") };
-        write!(f, "A log has {epochs}, and ends at {}. Asked for epoch {}", self.log_end.0, self.epoch.0)
+        write!(f, "The log has {epochs}, and it ends at offset {}. The requested epoch is {}", self.log_end.0, self.epoch.0)
     }
 }

@@ -1,4 +1,4 @@
-//! The round robin assignor: what the harness asks, and how it says it.
+//! Test inputs and output formatting for the round-robin assignor exercise.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,7 +34,7 @@ pub fn kafkas(asked: &Question) -> Reply {
     kafka::assign(&asked.members, &asked.topics)
 }
 
-/// For each member its number in the question, and its partitions.
+/// Encodes an assignment as each member's ID, followed by its partition count and its partitions.
 pub fn written(reply: &Reply) -> String {
     let hex = |text: &str| text.bytes().map(|byte| format!("{byte:02x}")).collect::<String>();
     let members = reply.iter().map(|(member, partitions)| {
@@ -47,12 +47,12 @@ pub fn written(reply: &Reply) -> String {
 pub fn shown(reply: &Reply) -> String {
     let members = reply.iter().map(|(member, partitions)| {
         let names: Vec<_> = partitions.iter().map(|partition| format!("{}-{}", partition.topic, partition.partition.0)).collect();
-        format!("{member}: {}", if names.is_empty() { "nothing".to_owned() } else { names.join(" ") })
+        format!("{member}: {}", if names.is_empty() { "no partitions".to_owned() } else { names.join(" ") })
     });
     members.collect::<Vec<_>>().join("; ")
 }
 
-/// Up to three members of up to two topics. The first member may be a static one.
+/// Generates groups with up to three members and up to two topics. The first member may be a static member.
 pub fn situations(seed: u64) -> Vec<Question> {
     let most = (seed % 3) as u32 + 3;
     let mut all = Vec::new();
@@ -60,7 +60,7 @@ pub fn situations(seed: u64) -> Vec<Question> {
         for (beds, wards) in (0..=most).map(|beds| (beds, 0)).chain([(1, 1), (2, 1), (3, 2), (most, 3)]) {
             let topics: BTreeMap<_, _> =
                 [("beds", beds), ("wards", wards)].into_iter().filter(|(_, size)| *size > 0).map(|(name, size)| (name.to_owned(), size)).collect();
-            // For each member: the first topic, the second, or both.
+            // Each member subscribes to the first topic, the second topic or both.
             for chosen in 0..3_usize.pow(count) {
                 for instance in [None, Some(Arc::new("z".to_owned()))] {
                     let member = |place: u32| AssignorMember {
@@ -87,8 +87,8 @@ impl fmt::Display for Question {
         write!(f, "Partitions: {}. ", if topics.is_empty() { "none".to_owned() } else { topics.join(", ") })?;
         for (place, member) in self.members.iter().enumerate() {
             let sign = if place > 0 { "; " } else { "" };
-            let instance = member.instance.as_ref().map_or(String::new(), |name| format!(" (static, {name})"));
-            write!(f, "{sign}{}{instance} wants {}", member.member, member.subscription.topics.join(" and "))?;
+            let instance = member.instance.as_ref().map_or(String::new(), |name| format!(" (static member {name})"));
+            write!(f, "{sign}{}{instance} subscribes to {}", member.member, member.subscription.topics.join(" and "))?;
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! The cleaner: what the harness asks, and how it says it.
+//! Test inputs and output formatting for the log cleaner exercise.
 
 use std::fmt;
 
@@ -51,7 +51,7 @@ pub fn shown(reply: &Reply) -> String {
     format!("{reply:?}")
 }
 
-/// Each record with each state of the map that is possible.
+/// Generates every kind of record in combination with every possible state of the offset map.
 pub fn situations(seed: u64) -> Vec<Question> {
     let first = seed % 5;
     let mut all = Vec::new();
@@ -59,8 +59,8 @@ pub fn situations(seed: u64) -> Vec<Question> {
         for is_due in [false, true] {
             for mapped in [None, Some(first), Some(first + 1), Some(first + 2)] {
                 let offset = first + 1;
-                // The map has the newest offset of each key up to `mapped`, and perhaps none of this key: then the record is in the
-                // part that was clean already.
+                // The offset map holds the latest offset of each key up to `mapped`. If the map has no entry for this key, the
+                // record is in the part of the log that was already clean.
                 let newest = mapped.filter(|_| key).map_or(vec![None], |mapped| {
                     let is_possible = |newest: &u64| mapped < offset || *newest >= offset;
                     std::iter::once(None).chain((first..=mapped).filter(is_possible).map(Some)).collect()
@@ -82,17 +82,17 @@ pub fn situations(seed: u64) -> Vec<Question> {
 impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = if self.value.is_some() { "record" } else { "tombstone" };
-        let key = self.key.as_ref().map_or("without a key".to_owned(), |key| format!("with the key {}", String::from_utf8_lossy(key)));
-        write!(f, "The {kind} {} {key}. ", self.offset.0)?;
+        let key = self.key.as_ref().map_or("no key".to_owned(), |key| format!("the key {}", String::from_utf8_lossy(key)));
+        write!(f, "The {kind} at offset {} has {key}. ", self.offset.0)?;
         match self.mapped {
-            Some(mapped) => write!(f, "The cleaner has read up to {}", mapped.0)?,
-            None => write!(f, "The cleaner has read nothing yet")?,
+            Some(mapped) => write!(f, "The cleaner has scanned up to offset {}", mapped.0)?,
+            None => write!(f, "The cleaner has not scanned any records yet")?,
         }
         if let Some(newest) = self.newest {
-            write!(f, ", and the newest record of the key is {}", newest.0)?;
+            write!(f, ", and the latest record with this key is at offset {}", newest.0)?;
         }
         if self.value.is_none() {
-            write!(f, ". Its delete horizon has {}", if self.is_due { "passed" } else { "not passed" })?;
+            write!(f, ". The tombstone's delete horizon has {}", if self.is_due { "passed" } else { "not passed" })?;
         }
         Ok(())
     }

@@ -1,12 +1,14 @@
-//! Runs an answer: a process that reads questions from its input and prints answers.
+//! The test harness, which runs a student's function in a separate process. The harness reads commands from standard input and
+//! prints the results.
 //!
 //! ```text
-//! compare 7          to: same 586   or: wrong WHERE, YOURS, KAFKA'S   or: kafka
-//! ask 9 1 2 7        to: answer 7
+//! compare 7          prints: same 586   or: wrong INPUT, ACTUAL, EXPECTED   or: kafka
+//! ask 9 1 2 7        prints: answer 7
 //! ```
 //!
-//! Each line that it prints has a word, a text, and what the answer has printed, with tabs between them. An answer that panics, takes
-//! too long or allocates without end is reported with the question that it was asked, and the process ends.
+//! Each output line has three tab-separated fields: a status word, the result, and any text that the student's function printed. If
+//! the function panics, times out or exceeds the memory limit, the harness reports the failure with the input that caused it and
+//! exits.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::{BufRead as _, Write as _};
@@ -16,21 +18,22 @@ use std::time::{Duration, Instant};
 
 mod task;
 
-/// More than any answer needs.
+/// The memory limit, which is far more than a correct answer needs.
 const BYTES_MAX: usize = 256 << 20;
-/// An answer takes microseconds.
+/// The time limit for one call. A correct answer takes microseconds.
 const TIME_MAX: Duration = Duration::from_secs(2);
-/// An answer whose memory has grown by so much is not stuck: the limit of the memory will end it. Otherwise the speed of the machine
-/// would decide which of the two is reported.
+/// The memory growth, in bytes, that restarts the timer. A function that keeps allocating is left to hit the memory limit, because
+/// otherwise the machine's speed would decide which of the two limits is reported.
 const GROWTH: usize = 1 << 20;
 
 struct Counting;
 
 static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
-/// Set while the answer runs: only then is the memory limited, since a report needs some, too.
+/// Set while the student's function runs. The memory limit applies only during that time, because reporting a failure also
+/// allocates.
 static IS_ASKED: AtomicBool = AtomicBool::new(false);
 
-// SAFETY: every call goes to the system's allocator unchanged.
+// SAFETY: every call is forwarded to the system allocator unchanged.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let before = ALLOCATED.fetch_add(layout.size(), SeqCst);
@@ -50,7 +53,7 @@ unsafe impl GlobalAlloc for Counting {
 static ALLOCATOR: Counting = Counting;
 
 static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
-/// When the present question was asked, in ms since the start; 0: there is none.
+/// The start time of the current call, in milliseconds since the process started, or 0 if no call is in progress.
 static ASKED_AT: AtomicU64 = AtomicU64::new(0);
 static QUESTION: Mutex<Option<task::Question>> = Mutex::new(None);
 
@@ -65,7 +68,7 @@ fn reply(word: &str, text: &str) {
     let _ = out.write_all(line.as_bytes()).and_then(|()| out.flush());
 }
 
-/// Reports what the answer did instead of answering, and ends the process.
+/// Reports that the student's function failed, and exits the process.
 fn fail(word: &str, text: &str) -> ! {
     IS_ASKED.store(false, SeqCst);
     let question = QUESTION.lock().ok().and_then(|question| question.as_ref().map(ToString::to_string));
@@ -73,9 +76,9 @@ fn fail(word: &str, text: &str) -> ! {
     std::process::exit(0);
 }
 
-/// Asks the student's function.
+/// Calls the student's function.
 fn ask(question: &task::Question) -> task::Reply {
-    *QUESTION.lock().expect("nobody panics with it") = Some(question.clone());
+    *QUESTION.lock().expect("no thread panics while it holds this lock") = Some(question.clone());
     kafka::begin();
     ASKED_AT.store(now(), SeqCst);
     IS_ASKED.store(true, SeqCst);
@@ -85,7 +88,7 @@ fn ask(question: &task::Question) -> task::Reply {
     reply
 }
 
-/// Compares the answers with Kafka's in small situations, the smallest first.
+/// Compares the student's function with the built-in function on small inputs, starting with the smallest.
 fn compare(seed: u64) {
     let questions = task::situations(seed);
     for question in &questions {
@@ -140,12 +143,12 @@ fn main() {
     }
 }
 
-/// The words of a question: numbers, and texts as hexadecimal digits behind an `x`. `-` is `None`.
+/// The tokens of an encoded input. A token is a number, a hex-encoded string with the prefix `x`, or `-` for `None`.
 struct Words(std::vec::IntoIter<String>);
 
 impl Words {
     fn number(&mut self) -> u64 {
-        self.maybe_number().expect("there is a number")
+        self.maybe_number().expect("the next token should be a number")
     }
 
     fn maybe_number(&mut self) -> Option<u64> {
@@ -160,10 +163,10 @@ impl Words {
     }
 
     fn text(&mut self) -> String {
-        String::from_utf8(self.maybe_text().expect("there is a text")).expect("names are in UTF-8")
+        String::from_utf8(self.maybe_text().expect("the next token should be a string")).expect("names should be valid UTF-8")
     }
 
-    /// A list behind its length.
+    /// Reads a length-prefixed list.
     fn list<T>(&mut self, item: impl Fn(&mut Self) -> T) -> Vec<T> {
         (0..self.number()).map(|_| item(self)).collect()
     }

@@ -1,14 +1,15 @@
-//! The crate in which a student's file is compiled, as the module `answer`.
+//! The crate that contains a student's file as the module `answer`.
 //!
-//! It has no `std`, so an answer reaches no clock, thread, file or socket. The grader appends Kafka's own functions, cut from the
-//! source of the library, so the types here have the names and the fields that those functions use.
+//! The crate is `no_std`, so an answer cannot access clocks, threads, files or sockets. The grader appends the built-in functions,
+//! which it extracts from the library's source. The types in this file therefore have the names and fields that those functions
+//! use.
 #![no_std]
 #![forbid(unsafe_code)]
 #![allow(dead_code, unused_imports)]
 
 #[macro_use]
 extern crate alloc;
-// A student writes `use kafka::*`, as if it were another crate.
+// This alias lets a student write `use kafka::*`, as if `kafka` were a separate crate.
 extern crate self as kafka;
 
 use core::fmt;
@@ -22,29 +23,29 @@ pub use alloc::sync::Arc;
 pub use alloc::vec::Vec;
 pub use core::ops::Range;
 
-/// A position in a partition's log; the first record has offset 0. Also used for ends, which name the *next* offset.
+/// A position in a partition's log. The first record has offset 0. An end offset is the offset of the *next* record to be appended.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Offset(pub u64);
 
 impl Offset {
     pub const ZERO: Self = Self(0);
 
-    /// The offset after this one.
+    /// Returns the next offset.
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The offset before this one; `None` before the first.
+    /// Returns the previous offset, or `None` for offset 0.
     pub fn previous(self) -> Option<Self> {
         self.0.checked_sub(1).map(Self)
     }
 }
 
-/// Counts the elections of one partition; a record carries the epoch of the leader that wrote it.
+/// A number that increases with each leader election for a partition. Each record carries the epoch of the leader that wrote it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LeaderEpoch(pub u32);
 
-/// The number of a broker: 2 for b2.
+/// A broker's ID, such as 2 for b2.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
@@ -58,11 +59,11 @@ impl BrokerSet {
     }
 }
 
-/// The progress of a follower, known from its fetches.
+/// A follower's replication progress, which the leader learns from the follower's fetch requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerProgress {
     pub broker: BrokerId,
-    /// Its log end offset at its last fetch; `None` before its first fetch from this leader.
+    /// The follower's log end offset at its last fetch, or `None` if it has not fetched from this leader yet.
     pub end: Option<Offset>,
 }
 
@@ -70,33 +71,33 @@ pub struct FollowerProgress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEntry {
     pub epoch: LeaderEpoch,
-    /// The offset of its first record, or the log end offset when its leader was elected.
+    /// The offset of the epoch's first record, which is the log end offset at the time that the epoch's leader was elected.
     pub start: Offset,
 }
 
-/// A record, as the cleaner sees it.
+/// The log cleaner's view of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeenRecord<'a> {
     pub offset: Offset,
     pub key: Option<&'a [u8]>,
-    /// `None`: a tombstone, which deletes its key.
+    /// The record's value, or `None` for a tombstone, which marks its key as deleted.
     pub value: Option<&'a [u8]>,
 }
 
-/// Why the cleaner drops a record.
+/// The reason why the log cleaner removes a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleaningReason {
-    /// A newer record has its key.
+    /// A newer record has the same key.
     Superseded,
-    /// A tombstone that consumers have had time to read.
+    /// The record is a tombstone, and consumers have had time to read it.
     Tombstone,
-    /// A compacted log cannot keep a record without a key.
+    /// The record has no key, so a compacted log cannot keep it.
     Keyless,
 }
 
 pub type MemberId = Arc<String>;
 pub type InstanceId = Arc<String>;
-/// The partitions of each member, in order.
+/// The ordered list of partitions that are assigned to each member.
 pub type Assignment = BTreeMap<MemberId, Vec<NamedPartition>>;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -113,7 +114,7 @@ pub struct Subscription {
     pub topics: Vec<String>,
 }
 
-/// A member, as the leader of its group sees it.
+/// The group leader's view of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignorMember {
     pub member: MemberId,
@@ -121,54 +122,54 @@ pub struct AssignorMember {
     pub subscription: Subscription,
 }
 
-/// When a send counts as acknowledged.
+/// The condition under which the leader acknowledges a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acks {
-    /// When the leader has the record.
+    /// The leader has the record (`acks=1`).
     Leader,
-    /// When every replica in sync has it.
+    /// Every in-sync replica has the record (`acks=all`).
     All,
 }
 
-/// What happened to a partition.
+/// An event in the history of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogEvent {
-    /// The leader has appended a record.
+    /// The leader appended a record.
     Appended { offset: Offset },
-    /// A producer has got the acknowledgement of a record.
+    /// A producer received the acknowledgment for a record.
     Acknowledged { offset: Offset, acks: Acks },
-    /// A broker leads from here on. Its log ends at `end`: that is the offset of the next record.
+    /// A broker became the leader. `end` is its log end offset, which is the offset of the next record to be appended.
     Leads { broker: BrokerId, end: Offset },
 }
 
-/// A key and value. Two records with the same key and value have the same one.
+/// Identifies a record by its contents. Two records with the same key and value have the same ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordId(pub u64);
 
-/// What became of the records that one application sends to one partition.
+/// An event for a record that one application sends to one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SendEvent {
-    /// The application gives the record to its producer, which may send it several times.
+    /// The application passed the record to its producer, which may retry it several times.
     Sent { record: RecordId },
-    /// The leader has stored it at this offset.
+    /// The leader stored the record at this offset.
     Stored { record: RecordId, offset: Offset },
 }
 
-/// What the members of a group did with a partition.
+/// An event in the history of one consumer group on one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupEvent {
-    /// A member begins to read at this offset.
+    /// A member started consuming at this offset.
     Reads { from: Offset },
-    /// A member has done its work on a record.
+    /// A member finished processing a record.
     Processed { offset: Offset },
-    /// The group has committed an offset: that of the next record to read.
+    /// The group committed an offset, which is the offset of the next record to consume.
     Committed { next: Offset },
 }
 
-/// What the answer has printed. Bytes instead of a lock, since there is none without `std`.
+/// The output that the student's function has printed. The buffer uses atomic bytes because locks are not available without `std`.
 static PRINTED: [AtomicU8; 4096] = [const { AtomicU8::new(0) }; 4096];
 static PRINTED_BYTES: AtomicUsize = AtomicUsize::new(0);
-/// Whether one of Kafka's own functions was called.
+/// Whether the student's code called a built-in function.
 static ASKED_KAFKA: AtomicBool = AtomicBool::new(false);
 
 pub struct Printer;
@@ -184,7 +185,7 @@ impl fmt::Write for Printer {
     }
 }
 
-/// Forgets what was printed, and whether Kafka's own functions were called.
+/// Clears the printed output and the flag that records calls to built-in functions.
 pub fn begin() {
     PRINTED_BYTES.store(0, Relaxed);
     ASKED_KAFKA.store(false, Relaxed);

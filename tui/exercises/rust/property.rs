@@ -1,4 +1,4 @@
-// What follows is the same for all properties. The compiler gets it behind the file of the exercise.
+// This code is shared by all property exercises. The grader appends it to the exercise's harness file before compiling.
 
 #[derive(Clone)]
 pub struct Question(Vec<Event>);
@@ -13,7 +13,7 @@ pub fn yours(asked: &Question) -> Reply {
     property(&asked.0)
 }
 
-/// A property has no other version to compare with: it is judged by runs.
+/// Always returns `Ok`. A property is tested against runs, so there is no built-in function to compare it with.
 pub fn kafkas(_: &Question) -> Reply {
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! Reads a student's file. It may have only what its exercise allows; anything else is a mistake with its place and a suggestion.
+//! Parses a student's answer file. Any content that the exercise does not allow is reported as an error, with its location and a
+//! suggestion.
 
 use std::ops::Range;
 
@@ -10,39 +11,40 @@ use tribunal::scenario::{Mistake, Scenario};
 use super::exercise::Exercise;
 use super::shop;
 
-/// More faults than any exercise needs. Each one reads the scenario again.
+/// The maximum number of faults in an answer, which is more than any exercise needs. The limit exists because each fault reparses
+/// the scenario.
 const FAULTS_MAX: usize = 40;
 
-/// The longest reason in letters: a teacher reads one for each answer.
+/// The maximum length of a `because` explanation, in characters. A teacher has to read one explanation per answer.
 const REASON_MAX: usize = 500;
 
-/// The keys of a fault that say when it begins and ends, as in `[[faults]]` of a scenario.
+/// The keys that specify when a fault starts and ends, as in a scenario's `[[faults]]` table.
 const TIMES: &[&str] = &["at", "after", "delay-after", "restart-after", "resume-after", "heal-after", "heal"];
 
-/// Roles that may be several processes.
+/// The fault targets that can match more than one process.
 const CROWDS: &[&str] = &["followers(", "controllers", "voters-but-leader", "members(", "rack(", "region("];
 
-/// What a student has written.
+/// A student's parsed answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StudentAnswer {
     pub seed: Option<u64>,
-    /// As for `--set`.
+    /// The settings, in the format of `--set`.
     pub settings: Vec<(String, String)>,
-    /// As for `--fault`.
+    /// The faults, in the format of `--fault`.
     pub faults: Vec<String>,
     /// The number that the exercise asks for.
     pub said: Option<u64>,
-    /// The student's reason, for the teacher. It is not graded.
+    /// The student's explanation for the teacher, which is not graded.
     pub because: Option<String>,
-    /// The text of an answer in Rust.
+    /// The source code of a Rust answer.
     pub code: String,
-    /// The whole scenario, if the answer is the student's shop.
+    /// The complete scenario, if the answer is the student's shop file.
     pub scenario: Option<String>,
-    /// The name of its file, for messages.
+    /// The name of the answer file, for error messages.
     pub file: String,
 }
 
-/// A key and its value with their places.
+/// A TOML key and its value, with their source spans.
 struct WrittenKey<'a> {
     key: &'a str,
     key_span: Range<usize>,
@@ -50,7 +52,7 @@ struct WrittenKey<'a> {
     span: Range<usize>,
 }
 
-/// The text of a student's file, for messages.
+/// The name and contents of a student's file, for error messages.
 #[derive(Clone, Copy)]
 pub(super) struct StudentText<'a> {
     pub(super) file: &'a str,
@@ -76,16 +78,16 @@ impl StudentText<'_> {
         }
     }
 
-    /// A mistake that the reader of scenarios found in what was written here.
+    /// Relocates an error from the scenario parser to `span` in the student's file.
     fn moved(self, span: &Range<usize>, mistake: Mistake) -> Mistake {
         self.mistake(span, mistake.message, mistake.help.unwrap_or_default())
     }
 }
 
 impl StudentAnswer {
-    /// Reads the text of a student's file. `story` is the scenario of the exercise; `file` is named in messages.
+    /// Parses a student's file. `story` is the exercise's scenario, and `file` is the name to use in error messages.
     ///
-    /// Errors: the first mistake. An answer in Rust is read by the compiler, when it is graded.
+    /// Returns the first error in the file, if there is one. A Rust answer is not checked until the grader compiles it.
     pub fn read(exercise: &Exercise, story: &Scenario, file: &str, text: &str) -> Result<Self, Mistake> {
         if exercise.rust.is_some() {
             return Ok(Self { code: text.to_owned(), file: file.to_owned(), ..Self::default() });
@@ -98,14 +100,14 @@ impl StudentAnswer {
         let not_toml = |error: toml::de::Error| {
             let message = error.message().trim();
             let help = if message.contains("duplicate key") {
-                "each fault begins with a line [[faults]] of its own, and each setting has one line"
+                "start each fault with a separate [[faults]] line, and write each setting only once"
             } else {
-                "values that are words or times are in quotes: \"all\", \"1.2s\""
+                "put strings and times in quotes, such as \"all\" or \"1.2s\""
             };
-            source.mistake(&error.span().unwrap_or(0..0), format!("this is not TOML: {message}"), help)
+            source.mistake(&error.span().unwrap_or(0..0), format!("invalid TOML: {message}"), help)
         };
         let parsed = DeTable::parse(text).map_err(not_toml)?;
-        // The same values once more, because these print themselves on one line.
+        // Parse the text again as plain values, which can be formatted on a single line.
         let values: toml::Table = text.parse().map_err(not_toml)?;
         let mut answer = Self::default();
         for entry in entries(parsed.get_ref()) {
@@ -118,7 +120,7 @@ impl StudentAnswer {
                 key => {
                     return Err(source.mistake(
                         &entry.key_span,
-                        format!("this exercise has no `{key}`"),
+                        format!("this exercise does not accept the key `{key}`"),
                         help_for_key(exercise, key),
                     ));
                 }
@@ -128,14 +130,15 @@ impl StudentAnswer {
         Ok(answer)
     }
 
-    /// The same answer with each number in its settings lowered by this much.
+    /// Returns a copy of the answer with every numeric setting reduced by `by`.
     pub(super) fn lowered(&self, by: u64) -> Self {
         let lower =
             |value: &String| value.parse().map_or_else(|_| value.clone(), |number: u64| number.saturating_sub(by).to_string());
         Self { settings: self.settings.iter().map(|(key, value)| (key.clone(), lower(value))).collect(), ..self.clone() }
     }
 
-    /// Each fault with the settings, since a fault may be about a partition that they make.
+    /// Validates each fault with the answer's settings applied, because a fault may refer to a partition that those settings
+    /// create.
     fn check_faults(&self, source: StudentText<'_>, story: &Scenario, parsed: &Spanned<DeTable<'_>>) -> Result<(), Mistake> {
         let all = entries(parsed.get_ref());
         let Some(DeValue::Array(tables)) = all.iter().find(|entry| entry.key == "faults").map(|entry| entry.value) else {
@@ -144,7 +147,8 @@ impl StudentAnswer {
         let mut scenario = story.with_settings(&self.settings)?;
         for (fault, table) in self.faults.iter().zip(tables.iter()) {
             scenario = scenario.with_fault(fault).map_err(|mistake| {
-                // The mistake is in the line that was made of the table. The value that it is about stands in both.
+                // The error's span refers to the one-line form of the fault, so look for the same key or value in the student's
+                // table.
                 let written = fault.get(mistake.span.0..mistake.span.1).unwrap_or_default();
                 let members = table.get_ref().as_table().map(entries).unwrap_or_default();
                 let is_meant = |entry: &&WrittenKey<'_>| {
@@ -158,7 +162,7 @@ impl StudentAnswer {
     }
 }
 
-/// The entries of a table in the order of the file.
+/// Returns the entries of a table in file order.
 fn entries<'a>(table: &'a DeTable<'a>) -> Vec<WrittenKey<'a>> {
     let mut entries: Vec<_> = table
         .iter()
@@ -174,23 +178,23 @@ fn text_of<'a>(source: StudentText<'a>, entry: &WrittenKey<'_>) -> &'a str {
 
 fn help_for_key(exercise: &Exercise, key: &str) -> String {
     let may = &exercise.may;
-    // The key of a setting without its table is the usual slip.
+    // A common error is to write a setting outside the `[set]` table.
     if may.set.iter().any(|known| known == key || known.ends_with(&format!(".{key}"))) {
-        return format!("settings are below a line [set], such as {:?} = …", may.set.first().map_or(key, String::as_str));
+        return format!("put settings below a [set] line, such as {:?} = …", may.set.first().map_or(key, String::as_str));
     }
     let parts = [("set", !may.set.is_empty()), ("seed", may.seed), ("faults", !may.faults.is_empty())];
     let parts: Vec<_> = parts.into_iter().chain(may.say.as_deref().map(|key| (key, true))).collect();
     let parts: Vec<_> = parts.iter().filter(|(_, is_allowed)| *is_allowed).map(|(name, _)| format!("`{name}`")).collect();
-    format!("it has {}", parts.join(" and "))
+    format!("this exercise accepts {}", parts.join(" and "))
 }
 
 fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, Mistake> {
     match entry.value {
         DeValue::String(text) if text.chars().count() <= REASON_MAX => Ok(text.split_whitespace().collect::<Vec<_>>().join(" ")),
         DeValue::String(_) => {
-            Err(source.mistake(&entry.span, format!("`because` is longer than {REASON_MAX} letters"), "two sentences are enough"))
+            Err(source.mistake(&entry.span, format!("`because` is longer than {REASON_MAX} characters"), "two sentences are enough"))
         }
-        _ => Err(source.mistake(&entry.span, "`because` must be a text", "such as because = \"the others wait for it\"")),
+        _ => Err(source.mistake(&entry.span, "`because` must be a string", "for example: because = \"the leader waits for the followers\"")),
     }
 }
 
@@ -201,11 +205,11 @@ fn whole(entry: &WrittenKey<'_>) -> Option<u64> {
 
 fn said(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, Mistake> {
     whole(entry)
-        .ok_or_else(|| source.mistake(&entry.span, format!("`{}` must be a whole number from 0 on", entry.key), "without quotes"))
+        .ok_or_else(|| source.mistake(&entry.span, format!("`{}` must be a non-negative integer", entry.key), "write the number without quotes"))
 }
 
 fn seed(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, Mistake> {
-    whole(entry).ok_or_else(|| source.mistake(&entry.span, "`seed` must be a whole number from 0 on", "such as 7 or 0x2a17"))
+    whole(entry).ok_or_else(|| source.mistake(&entry.span, "`seed` must be a non-negative integer", "for example, 7 or 0x2a17"))
 }
 
 fn settings(
@@ -216,34 +220,34 @@ fn settings(
 ) -> Result<Vec<(String, String)>, Mistake> {
     let DeValue::Table(given) = table.value else {
         let example = exercise.may.set.first().map_or("", String::as_str);
-        return Err(source.mistake(&table.span, "`set` must be a table", format!("a line [set], and below it {example:?} = …")));
+        return Err(source.mistake(&table.span, "`set` must be a table", format!("write a [set] line, followed by {example:?} = …")));
     };
     let mut settings: Vec<(String, String)> = Vec::new();
     for entry in entries(given) {
         if !exercise.may.set.iter().any(|known| known == entry.key) {
-            // Keys have dots: without quotes they are tables in tables.
+            // Setting keys contain dots, so TOML parses an unquoted key as nested tables.
             let is_split = matches!(entry.value, DeValue::Table(_));
             let all = exercise.may.set.iter().map(String::as_str);
             let help = match nearest(entry.key, all.clone()) {
-                _ if exercise.may.say.as_deref() == Some(entry.key) => "it is no setting: write it above the line [set]".to_owned(),
+                _ if exercise.may.say.as_deref() == Some(entry.key) => "this key is not a setting; move it above the [set] line".to_owned(),
                 _ if is_split => format!("write the whole key in quotes: {:?}", all.clone().next().unwrap_or_default()),
                 Some(meant) => format!("did you mean `{meant}`?"),
-                None => format!("it may change {}", all.collect::<Vec<_>>().join(", ")),
+                None => format!("you can change {}", all.collect::<Vec<_>>().join(", ")),
             };
-            return Err(source.mistake(&entry.key_span, format!("this exercise does not change `{}`", entry.key), help));
+            return Err(source.mistake(&entry.key_span, format!("you cannot change `{}` in this exercise", entry.key), help));
         }
         let value = match entry.value {
             DeValue::String(text) => text.to_string(),
             DeValue::Boolean(truth) => truth.to_string(),
             DeValue::Float(number) => number.as_str().to_owned(),
-            // TOML has numbers such as 0x10, which Kafka does not read.
+            // Convert to decimal, because TOML accepts forms such as 0x10 that Kafka does not.
             DeValue::Integer(number) => i64::from_str_radix(number.as_str(), number.radix())
                 .map_err(|_| source.mistake(&entry.span, "the number is too large", ""))?
                 .to_string(),
             _ => return Err(source.mistake(&entry.span, format!("`{}` must be a string or a number", entry.key), "")),
         };
         settings.push((entry.key.to_owned(), value));
-        // With those before it: some settings limit each other.
+        // Validate each setting together with the earlier ones, because some settings constrain each other.
         story.with_settings(&settings).map_err(|mistake| source.moved(&entry.span, mistake))?;
     }
     Ok(settings)
@@ -255,12 +259,12 @@ fn faults(
     list: &WrittenKey<'_>,
     values: &toml::Table,
 ) -> Result<Vec<String>, Mistake> {
-    let help = "each fault is a table below a line `[[faults]]`";
+    let help = "start each fault with a `[[faults]]` line";
     let DeValue::Array(tables) = list.value else {
         return Err(source.mistake(&list.key_span, "`faults` must be a list of tables", help));
     };
     if tables.len() > FAULTS_MAX {
-        return Err(source.mistake(&list.key_span, format!("more than {FAULTS_MAX} faults"), "a few are enough"));
+        return Err(source.mistake(&list.key_span, format!("an answer can have at most {FAULTS_MAX} faults"), "this exercise needs only a few faults"));
     }
     let mut faults = Vec::new();
     let kinds = exercise.may.faults.iter().map(|kind| format!("`{kind}`")).collect::<Vec<_>>().join(" or ");
@@ -270,7 +274,7 @@ fn faults(
         };
         let mut parts = Vec::new();
         if table.iter().all(|(key, _)| TIMES.contains(&key.get_ref().as_ref())) {
-            return Err(source.mistake(&fault.span(), "this fault does nothing", format!("add {kinds}")));
+            return Err(source.mistake(&fault.span(), "this fault has no action", format!("add {kinds}")));
         }
         for entry in entries(table) {
             check_fault(source, exercise, &kinds, &entry)?;
@@ -282,16 +286,16 @@ fn faults(
     Ok(faults)
 }
 
-/// One fault is one thing that happens to one process: else a single one could stop the whole cluster.
+/// Checks that a fault is of an allowed kind and targets one process. Otherwise, a single fault could stop the whole cluster.
 fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry: &WrittenKey<'_>) -> Result<(), Mistake> {
     if TIMES.contains(&entry.key) {
         return Ok(());
     }
     if !exercise.may.faults.iter().any(|kind| kind == entry.key) {
-        let help = format!("a fault here is {kinds}, with a time such as `at = \"1.2s\"`");
-        return Err(source.mistake(&entry.key_span, format!("this exercise has no fault `{}`", entry.key), help));
+        let help = format!("use {kinds}, with a time such as `at = \"1.2s\"`");
+        return Err(source.mistake(&entry.key_span, format!("this exercise does not allow `{}` faults", entry.key), help));
     }
-    // A cut is between two sides, so its target is a list in any case.
+    // A `cut` separates two sides, so its target is always a list.
     let is_crowd = |text: &str| CROWDS.iter().any(|role| text.trim().starts_with(role));
     let is_one = match entry.value {
         DeValue::String(target) => !is_crowd(target),
@@ -301,6 +305,6 @@ fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry:
     if is_one {
         Ok(())
     } else {
-        Err(source.mistake(&entry.span, "a fault here strikes one process", "write one more fault for another process"))
+        Err(source.mistake(&entry.span, "in this exercise, a fault must target exactly one process", "add a separate fault for each process"))
     }
 }

@@ -10,27 +10,27 @@ use tribunal::scenario::{Mistake, Scenario, embedded};
 use super::grade::first_seed;
 use super::shop::{self, ShopPiece};
 
-/// An id, a text, and what asks an answer in Rust.
+/// An exercise's ID, its TOML text, and the harness source for a Rust exercise.
 type File = (&'static str, &'static str, &'static str);
 
-/// The file of each exercise by its id, in the order of the course, and what asks an answer in Rust.
+/// The exercise files, in course order.
 const FILES: &[File] = include!(concat!(env!("OUT_DIR"), "/exercises.rs"));
 
-/// Exercises as earlier releases asked them, as `ID.COURSE`: the last course that did, see [`Receipt::course`](super::receipt::Receipt::course).
-/// Students have answers to them.
+/// Earlier versions of exercises, which are kept because students still have answers to them. Each is named `ID.COURSE`, where
+/// `COURSE` is the last course version that used it (see [`Receipt::course`](super::receipt::Receipt::course)).
 const EARLIER: &[File] = include!(concat!(env!("OUT_DIR"), "/earlier.rs"));
 
-/// The pieces of the student's own shop, see [`shop`].
+/// The exercises that build the student's shop (see [`shop`]).
 const SHOP: &[File] = include!(concat!(env!("OUT_DIR"), "/shop.rs"));
 
-/// The text of an exercise with the numbers of a student. Errors: it is not TOML.
+/// Replaces the `@name@` placeholders in an exercise with the numbers for `salt`. Returns an error if the text is not valid TOML.
 fn with_numbers(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, str>, toml::de::Error> {
     if !text.contains("\nnumbers = ") {
         return Ok(text.into());
     }
     let file: toml::Table = toml::from_str(text)?;
     let rows = file.get("numbers").and_then(toml::Value::as_array).map_or(&[][..], Vec::as_slice);
-    // Seeds are a thousand apart, so that the thousands are as good as the salt's own hash.
+    // Seed ranges are 1,000 apart, so dividing the first seed by 1,000 recovers a hash of the salt.
     let index = salt.map_or(0, |salt| usize::try_from(first_seed(Some(salt)) / 1_000).unwrap_or(0) % rows.len().max(1));
     let row = rows.get(index).and_then(toml::Value::as_table).into_iter().flatten();
     let replaced = row.fold(text.to_owned(), |text, (name, number)| {
@@ -40,47 +40,48 @@ fn with_numbers(text: &'static str, salt: Option<&str>) -> Result<Cow<'static, s
     Ok(replaced.into())
 }
 
-/// An exercise. `exercises/06-durable.toml` is a good one to copy from.
+/// An exercise definition. `exercises/06-durable.toml` is a good template for a new exercise.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Exercise {
-    /// The name of its file, such as `06-durable`. The student's file has the same name.
+    /// The exercise's file name without the extension, such as `06-durable`. The student's answer file has the same name.
     #[serde(skip)]
     pub id: &'static str,
     pub chapter: u8,
     pub title: String,
-    /// How long it takes somebody who has read the chapter.
+    /// The estimated time in minutes for a student who has read the chapter.
     pub minutes: u32,
-    /// The salt that chose its numbers.
+    /// The salt that selected the exercise's numbers.
     #[serde(skip)]
     salt: Option<String>,
-    /// The embedded scenario that the answer changes.
+    /// The name of the built-in scenario that the answer modifies.
     pub story: String,
-    /// Rows of numbers, by their names. The salt of a student chooses one, so that a neighbour's answer is wrong. Without a salt it is the
-    /// first. In the text of the file `@right@` stands for the number `right`.
+    /// Rows of named numbers. The student's salt selects one row, so that an answer copied from another student fails. Without a
+    /// salt, the first row is used. In the exercise file, the placeholder `@right@` is replaced with the number named `right`.
     #[serde(default)]
     pub numbers: Vec<toml::Table>,
-    /// What to do. It is enough without the chapter.
+    /// The task description, which must be understandable without the chapter.
     pub task: String,
-    /// What an answer may have.
+    /// The changes that an answer is allowed to make.
     #[serde(default)]
     pub may: AllowedChanges,
-    /// For an answer in Rust: the function to write.
+    /// The function to write, if this is a Rust exercise.
     pub rust: Option<RustTask>,
-    /// For a piece of the student's own shop.
+    /// The shop-specific fields, if this is a shop exercise.
     pub shop: Option<ShopPiece>,
-    /// The student's file at the beginning. For a function of Kafka it is made of the library's source, as the solution is.
+    /// The initial contents of the student's file. If the exercise replaces a Kafka function, both the starter and the solution are
+    /// generated from the library's source.
     #[serde(default)]
     pub starter: String,
-    /// What the grader says about the starter, for the test: each is a part of the printed result.
+    /// Substrings that the grader's output must contain for the starter. Only tests use this field.
     pub starter_fails: Vec<String>,
-    /// Other answers that must fail, such as everything at its maximum.
+    /// Other answers that must fail, such as setting every value to its maximum.
     #[serde(default)]
     pub wrong: Vec<LazyAnswer>,
     #[serde(default)]
     pub solution: String,
     pub hints: [String; 3],
-    /// What to know about it, after passing.
+    /// The explanation that is shown after the student passes.
     pub note: String,
     pub goals: Vec<Goal>,
 }
@@ -90,18 +91,20 @@ pub struct Exercise {
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct LazyAnswer {
     pub answer: String,
-    /// A part of the printed result.
+    /// A substring that the grader's output must contain.
     pub says: String,
 }
 
-/// A function that a student writes in Rust. `exercises/rust` has a file of the same name as the exercise, which asks it.
+/// A function that a student writes in Rust. The harness that calls it is the file in `exercises/rust` with the same name as the
+/// exercise.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct RustTask {
     pub function: String,
-    /// The library's file with Kafka's own, below `src`. Without it the function is a property, which judges runs.
+    /// The library file that contains the built-in function, relative to `src`. If this is `None`, the function is a property that
+    /// is evaluated on runs.
     pub source: Option<String>,
-    /// One sentence: what the function must do.
+    /// One sentence that states what the function must do.
     #[serde(default)]
     pub rule: String,
     #[serde(skip)]
@@ -111,93 +114,95 @@ pub struct RustTask {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct AllowedChanges {
-    /// The settings that it may change, as for `--set`.
+    /// The keys of the settings that an answer can change, in the format of `--set`.
     pub set: Vec<String>,
     pub seed: bool,
-    /// The kinds of faults that it may have, such as `crash`.
+    /// The fault kinds that an answer can use, such as `crash`.
     pub faults: Vec<String>,
-    /// The key under which it says a number of the run, such as `lost`. A goal has its `says`.
+    /// The key, such as `lost`, under which an answer reports a number from the run. A goal's `says` field defines the expected
+    /// number.
     pub say: Option<String>,
 }
 
-/// Something that must be true of the run, or of each run with many seeds.
+/// A condition that must hold for one run, or for the run of every seed in a range.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Goal {
     pub text: String,
-    /// One sentence: why a run that misses it does so.
+    /// A short explanation of why a run fails this goal.
     pub why: String,
-    /// Another scenario than that of the exercise.
+    /// A scenario to use instead of the exercise's scenario.
     pub story: Option<String>,
-    /// With how many seeds it must be true. Without it: with the seed of the answer, or else that of the scenario and a few others.
+    /// The number of seeds for which the goal must hold. If this is 0, the grader uses the answer's seed, or else the scenario's
+    /// seed and a few others.
     #[serde(default)]
     pub seeds: u64,
-    /// It has numbers that are right for the scenario's own seed only.
+    /// Whether the goal's numbers are valid only for the scenario's own seed.
     #[serde(default, rename = "one-run")]
     pub is_of_one_run: bool,
-    /// Settings besides those of the answer, as for `--set`.
+    /// Settings that are applied in addition to the answer's settings, in the format of `--set`.
     #[serde(default)]
     pub set: BTreeMap<String, String>,
-    /// Faults besides those of the answer, as for `--fault`.
+    /// Faults that are injected in addition to the answer's faults, in the format of `--fault`.
     #[serde(default)]
     pub faults: Vec<String>,
-    /// The same fault at other moments. The goal must be reached with each of them in the place of `faults`: an answer that fits one
-    /// moment only is luck.
+    /// Variants of the fault with different timing. The goal must also hold when each variant replaces `faults`, so that an answer
+    /// cannot pass by coincidence.
     #[serde(default)]
     pub moments: Vec<String>,
-    /// Checks that must hold, promised by the settings or not.
+    /// Checks that must pass, even if the settings do not guarantee them.
     #[serde(default)]
     pub holds: Vec<String>,
     /// Checks that must be violated.
     #[serde(default)]
     pub violated: Vec<String>,
-    /// Counts of the run, such as `commits = "<= 8"`.
+    /// Conditions on the run's counters, such as `commits = "<= 8"`.
     #[serde(default)]
     pub counts: BTreeMap<String, String>,
     #[serde(default)]
     pub values: Vec<ExpectedValue>,
-    /// The value of the run that the answer must say, as in a scenario's guide: `lost records of orders-0`.
+    /// The value that the answer must report, written as a query from a scenario's guide, such as `lost records of orders-0`.
     pub says: Option<String>,
     /// Keys whose records must be processed in the order in which they were written.
     #[serde(default)]
     pub keys_in_order: Vec<String>,
-    /// The longest time in ms in which a producer may have something to send and get nothing acknowledged.
+    /// The maximum time, in milliseconds, that a producer can have pending records without receiving an acknowledgment.
     pub writes_wait_ms: Option<u64>,
-    /// The longest time in ms in which there may be records for a consumer and it reads none of them.
+    /// The maximum time, in milliseconds, that a consumer can have records available without reading any.
     pub reads_wait_ms: Option<u64>,
-    /// The most faults that the answer may have. Such a goal has no other demands, and needs no run.
+    /// The maximum number of faults in the answer. A goal with this field has no other conditions and needs no run.
     pub faults_at_most: Option<usize>,
-    /// The answer must be the smallest: with each number lowered by this much, another goal is missed. Such a goal has no other demands.
+    /// Requires the answer to be minimal: reducing every numeric setting by this amount must fail another goal. A goal with this
+    /// field has no other conditions.
     pub smallest_by: Option<u64>,
-    /// What becomes of the orders of a shop, such as `lost = "= 0"`, see [`Orders`](super::shop::Orders).
+    /// Conditions on the outcomes of a shop's orders, such as `lost = "= 0"` (see [`Orders`](super::shop::Orders)).
     #[serde(default)]
     pub orders: BTreeMap<String, String>,
-    /// Lines below the file of the scenario or the shop, such as a `[chaos]`.
+    /// TOML to append to the scenario or the shop file, such as a `[chaos]` table.
     #[serde(default)]
     pub adds: String,
 }
 
-/// A value of the run at some time.
+/// A condition on a value from the run at a given time.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct ExpectedValue {
-    /// As in a scenario's guide: `records read by c1`.
+    /// The query, written as in a scenario's guide, such as `records read by c1`.
     pub ask: String,
-    /// The time for which it is asked. Default: the end of the run.
+    /// The time at which the query is evaluated. Defaults to the end of the run.
     pub by: Option<String>,
-    /// What it must be: `= b2`, `>= 3`.
+    /// The condition that the value must satisfy, such as `= b2` or `>= 3`.
     pub is: String,
 }
 
 impl Exercise {
-    /// All exercises, in the order of the course: one for each chapter, the pieces of the shop, and those in Rust, which nobody needs
-    /// for the others.
+    /// Returns all exercises in course order: the chapter exercises, the shop exercises, and then the optional Rust exercises.
     #[must_use]
     pub fn all() -> Vec<Self> {
         Self::all_for(None)
     }
 
-    /// The same, with the numbers of a student with this salt.
+    /// Like [`Self::all`], but uses the numbers that `salt` selects.
     #[must_use]
     pub fn all_for(salt: Option<&str>) -> Vec<Self> {
         let built_in = |file: &File| Self::built_in(file, salt);
@@ -205,13 +210,13 @@ impl Exercise {
         plain.into_iter().chain(shop::pieces(SHOP.iter().map(built_in))).chain(rust).collect()
     }
 
-    /// The exercise as earlier releases asked it, where they asked something else, each with the last course that did. An answer from then
-    /// is graded with its goals.
+    /// Returns the earlier versions of this exercise, each with the last course version that used it. An answer from an earlier
+    /// course is graded against that version's goals.
     #[must_use]
     pub fn earlier(&self) -> Vec<(u32, Self)> {
         let asked = |(name, text, harness): &File| {
             let course = name.strip_prefix(self.id)?.strip_prefix('.')?;
-            let course = course.parse().unwrap_or_else(|_| panic!("exercises/earlier/{name}.toml: `{course}` is not a course"));
+            let course = course.parse().unwrap_or_else(|_| panic!("exercises/earlier/{name}.toml: `{course}` is not a course version number"));
             Some((course, Self::built_in(&(self.id, text, harness), self.salt.as_deref())))
         };
         EARLIER.iter().filter_map(asked).collect()
@@ -224,9 +229,9 @@ impl Exercise {
         }
     }
 
-    /// The story that it is about, as it is built in.
+    /// Returns the exercise's unmodified built-in scenario.
     pub fn scenario(&self) -> Result<Scenario, Mistake> {
-        let (name, text) = embedded(&self.story).unwrap_or_else(|| panic!("{}: there is no story `{}`", self.id, self.story));
+        let (name, text) = embedded(&self.story).unwrap_or_else(|| panic!("{}: unknown built-in scenario `{}`", self.id, self.story));
         Scenario::read(text, &format!("{name}.toml"))
     }
 
@@ -238,14 +243,15 @@ impl Exercise {
         self
     }
 
-    /// Reads the file of an exercise. Errors: an unknown or missing key, with its place.
+    /// Parses an exercise file. Returns an error with a source location if a key is unknown or missing.
     pub fn read(id: &'static str, text: &str) -> Result<Self, toml::de::Error> {
         toml::from_str(text).map(|exercise| Self { id, ..exercise })
     }
 
-    /// The exercise of this name: `06-durable`, `06-durable.toml`, `durable`, or `6` for the first one of that chapter.
+    /// Finds an exercise by name, such as `06-durable`, `06-durable.toml` or `durable`. A chapter number such as `6` selects that
+    /// chapter's first exercise.
     ///
-    /// Errors: what to write instead.
+    /// If no exercise matches, returns a suggestion as the error.
     pub fn find<'a>(all: &'a [Self], name: &str) -> Result<&'a Self, String> {
         let name = name.strip_suffix(".toml").or_else(|| name.strip_suffix(".rs")).unwrap_or(name);
         let bare = |id: &'static str| id.split_once('-').map_or(id, |(_, bare)| bare);
@@ -253,11 +259,11 @@ impl Exercise {
         let found = all.iter().find(|exercise| exercise.id == name || bare(exercise.id) == name).or_else(chapter);
         found.ok_or_else(|| match nearest(name, all.iter().flat_map(|exercise| [exercise.id, bare(exercise.id)])) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None => "`tribunal learn` lists them".to_owned(),
+            None => "run `tribunal learn` to list the exercises".to_owned(),
         })
     }
 
-    /// The name of the student's file.
+    /// Returns the name of the student's answer file.
     #[must_use]
     pub fn file(&self) -> String {
         if self.shop.is_some() {

@@ -1,4 +1,4 @@
-//! The student's folder: answers, and their backups.
+//! Reads, creates and backs up the answer files in the student's directory.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
@@ -10,21 +10,21 @@ use super::exercise::Exercise;
 use super::{shop, text};
 use crate::files;
 
-/// An answer is some lines. Anything larger is another file by mistake.
+/// The maximum size of an answer file. Answers are short, so a larger file is almost certainly the wrong file.
 const BYTES_MAX: u64 = 1 << 20;
 
-/// Why a file of the student cannot be read.
+/// The reason why a student's file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum UnreadableFile {
-    #[error("{0} is not there")]
+    #[error("{0} does not exist")]
     Missing(String),
-    #[error("{0} is a folder or a device, not a file")]
+    #[error("{0} is a directory or a device, not a regular file")]
     NotAFile(String),
-    #[error("{0} is larger than 1 MB, so it is not an answer")]
+    #[error("{0} is larger than 1 MB, which is too large for an answer")]
     TooLarge(String),
-    #[error("{0} is not text in UTF-8")]
+    #[error("{0} is not valid UTF-8 text")]
     NotText(String),
-    #[error("{0} cannot be read: {1}")]
+    #[error("cannot read {0}: {1}")]
     Other(String, String),
 }
 
@@ -34,7 +34,7 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
         io::ErrorKind::NotFound => UnreadableFile::Missing(name()),
         _ => UnreadableFile::Other(name(), error.to_string()),
     };
-    // Before it is opened: opening a pipe waits for somebody who writes.
+    // Check the file type before opening the file, because opening a named pipe blocks until another process writes to it.
     if !fs::metadata(path).map_err(other)?.is_file() {
         return Err(UnreadableFile::NotAFile(name()));
     }
@@ -50,8 +50,8 @@ pub fn read(path: &Path) -> Result<String, UnreadableFile> {
     Ok(text.strip_prefix('\u{feff}').map(str::to_owned).unwrap_or(text))
 }
 
-/// Writes the starter of an exercise, if the student has no such file. A shop that is there grows by what it does not have yet. Returns
-/// whether it wrote something.
+/// Writes an exercise's starter file if the file does not exist. If the shop file already exists, appends the sections that it is
+/// missing. Returns whether anything was written.
 pub fn start(folder: &Path, exercise: &Exercise) -> io::Result<bool> {
     if !folder.as_os_str().is_empty() {
         fs::create_dir_all(folder)?;
@@ -60,7 +60,7 @@ pub fn start(folder: &Path, exercise: &Exercise) -> io::Result<bool> {
         Ok(mut file) => file.write_all(text::starter(exercise).as_bytes()).map(|()| true),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
             let file = folder.join(exercise.file());
-            // A file that cannot be read stays as it is, and the grader says why.
+            // Leave an unreadable file unchanged. The grader reports the error later.
             let grown = exercise.shop.as_ref().and_then(|piece| shop::grown(&read(&file).ok()?, piece));
             grown.map_or(Ok(false), |text| files::replace(&file, &text).map(|()| true))
         }
@@ -68,7 +68,8 @@ pub fn start(folder: &Path, exercise: &Exercise) -> io::Result<bool> {
     }
 }
 
-/// Keeps the student's file under another name: `06-durable.toml.1`, or the next number that is free. `None`: there is no such file.
+/// Renames the student's file to a backup with the first unused number, such as `06-durable.toml.1`. Returns the backup's path, or
+/// `None` if the file does not exist.
 pub fn set_aside(folder: &Path, exercise: &Exercise) -> io::Result<Option<PathBuf>> {
     let file = folder.join(exercise.file());
     if fs::symlink_metadata(&file).is_err() {
@@ -76,7 +77,7 @@ pub fn set_aside(folder: &Path, exercise: &Exercise) -> io::Result<Option<PathBu
     }
     for number in 1..10_000_u32 {
         let backup = folder.join(format!("{}.{number}", exercise.file()));
-        // The name is taken first, so that a file that appears meanwhile is not overwritten.
+        // Reserve the backup name first, so that a concurrently created file is not overwritten.
         match File::create_new(&backup) {
             Ok(_) => {
                 let renamed = fs::rename(&file, &backup);

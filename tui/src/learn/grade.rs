@@ -1,4 +1,4 @@
-//! Grades an answer: runs the scenario of each goal with it, and judges what happened.
+//! Grades an answer by applying it to each goal's scenario and evaluating the resulting runs.
 
 use std::ops::{ControlFlow, Range};
 use std::path::Path;
@@ -20,83 +20,85 @@ use super::shop::Orders;
 use super::{rust, steps, wanted};
 use crate::files::quoted;
 
-/// The first seed of goals with many seeds: the same for all students, so that an answer that is right for one is right for all, and a
-/// teacher's program grades it once.
+/// The first seed for goals that use many seeds. All students share this seed, so a correct answer is correct for every student,
+/// and a teacher needs to grade it only once.
 pub const FIRST_SEED: u64 = 1;
 
-/// With how many seeds a goal is tried besides its scenario's own: an answer that fits one run only is luck.
+/// The number of seeds that are tried in addition to the scenario's own seed, so that an answer cannot pass by coincidence.
 const OTHER_SEEDS: u64 = 3;
 
-/// The first seed for a salt, a word that gives each student other seeds. Two salts seldom have the same.
+/// Returns the first seed for a salt, which is a word that gives each student different seeds. Two salts rarely have the same first
+/// seed.
 #[must_use]
 pub fn first_seed(salt: Option<&str>) -> u64 {
-    // FNV-1a, which is the same on every machine.
+    // FNV-1a gives the same hash on every platform.
     let fold = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
     salt.map_or(FIRST_SEED, |salt| salt.bytes().fold(0xcbf2_9ce4_8422_2325, fold) % 1_000_000 * 1_000 + 1_000)
 }
 
-/// The result of an answer.
+/// The result of grading an answer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
-    /// In the order of the exercise.
+    /// The result of each goal, in the order that the exercise defines.
     pub goals: Vec<Judged>,
-    /// Whether the goals are those of an earlier release, in which this answer has passed.
+    /// Whether the answer passed an earlier release's version of the exercise instead of the current version.
     pub is_of_earlier: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judged {
     pub text: String,
-    /// `None`: the goal is reached.
+    /// The failure, or `None` if the goal passed.
     pub miss: Option<Miss>,
-    /// The run that reached it, if the answer had to make something happen: then it is worth watching.
+    /// The run that met the goal, if the task was to make something happen. The student can then watch that run.
     pub reached_by: Option<RunSpec>,
 }
 
-/// Why a goal is missed.
+/// The reason why a goal failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Miss {
-    /// The run that misses it. `None`: no run was needed to see it.
+    /// The failing run, or `None` if the failure was detected without a run.
     pub run: Option<RunSpec>,
-    /// The check that the goal is about.
+    /// The check that the goal refers to.
     pub rule: Option<Claim>,
-    /// What happened, as a sentence or the detail of the check.
+    /// A description of what happened, which may be the check's detail message.
     pub found: String,
-    /// The steps that matter, at most two.
+    /// Up to two steps that explain the failure.
     pub steps: Vec<GradedStep>,
-    /// One sentence.
+    /// A short explanation of the cause.
     pub why: String,
-    /// Faults of the answer that had no effect.
+    /// Additional notes, such as faults in the answer that had no effect.
     pub notes: Vec<String>,
 }
 
-/// A step as text.
+/// A step, formatted for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GradedStep {
     pub step: Step,
-    /// Such as `1.204s`.
+    /// The simulated time, such as `1.204s`.
     pub time: String,
     pub text: String,
 }
 
-/// A run that can be shown on the screen.
+/// The parameters of a run that the terminal UI can open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunSpec {
     pub story: String,
     pub seed: u64,
-    /// Whether random choices come from the seed although the story makes none.
+    /// Whether to enable seeded randomness, even though the scenario itself makes no random choices.
     pub is_lucky: bool,
     pub settings: Vec<(String, String)>,
     pub faults: Vec<String>,
-    /// The step to open it at.
+    /// The step at which to open the run.
     pub at: Option<Step>,
-    /// The whole scenario, if it is the student's shop and not a built-in one.
+    /// The complete scenario text, if the scenario is the student's shop instead of a built-in scenario.
     pub scenario: Option<String>,
-    /// The events of a run that only the student's own code or shop makes. Then `story` is the file for them.
+    /// The recorded events of a run that depends on the student's code or shop file. If this is set, `story` is the name of the
+    /// trace file.
     pub recorded: Option<GradedEvents>,
 }
 
-/// The events of a run. Two are equal if they are the same ones.
+/// The events of a run. Equality compares pointers, not contents.
 #[derive(Clone, Debug)]
 pub struct GradedEvents(pub Arc<Trace>);
 
@@ -114,28 +116,29 @@ impl Report {
         self.goals.iter().all(|goal| goal.miss.is_none())
     }
 
-    /// The run that is worth watching: that of the first miss that has one, else one that reached its goal.
+    /// Returns the most useful run to watch: the first failing run or, if the answer passed, a run that met its goal.
     #[must_use]
     pub fn run(&self) -> Option<&RunSpec> {
         if self.is_passed() {
             return self.goals.iter().find_map(|goal| goal.reached_by.as_ref());
         }
-        // That a function differs from Kafka's is seen without a run; what comes of it is seen in the next one.
+        // A mismatch with the built-in function is detected without a run, so use the next failure, which shows the effect on a
+        // cluster.
         self.misses().find_map(|(_, miss)| miss.run.as_ref())
     }
 
-    /// The first goal that is missed.
+    /// Returns the first failed goal.
     #[must_use]
     pub fn first_miss(&self) -> Option<(&Judged, &Miss)> {
         self.misses().next()
     }
 
-    /// The goals that are missed.
+    /// Returns the failed goals.
     pub fn misses(&self) -> impl Iterator<Item = (&Judged, &Miss)> {
         self.goals.iter().filter_map(|goal| Some((goal, goal.miss.as_ref()?)))
     }
 
-    /// Writes the events of runs that no command can repeat into this folder.
+    /// Writes a trace file to `folder` for each failing run that cannot be reproduced with a command.
     pub fn save_traces(&mut self, folder: &Path) -> Result<(), TraceError> {
         let runs = self.goals.iter_mut().filter_map(|goal| goal.miss.as_mut()?.run.as_mut());
         for (index, run) in runs.enumerate() {
@@ -150,7 +153,7 @@ impl Report {
 }
 
 impl RunSpec {
-    /// The command that shows it.
+    /// Returns the command that opens the run.
     #[must_use]
     pub fn command(&self) -> String {
         let mut command = format!("tribunal watch {}", quoted(&self.story));
@@ -170,9 +173,9 @@ impl RunSpec {
     }
 }
 
-/// Judges every goal of an exercise. Where the answer is a seed it may not be lower than `first_seed`.
+/// Evaluates every goal of an exercise. If the answer is a seed, the seed must not be lower than `first_seed`.
 ///
-/// Errors: settings of the answer that a goal's own settings exclude; an answer in Rust that does not compile.
+/// Returns an error if the answer's settings conflict with a goal's settings, or if a Rust answer does not compile.
 pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Result<Report, Mistake> {
     if let Some(task) = &exercise.rust {
         return rust::grade(exercise, task, answer, first_seed);
@@ -185,23 +188,24 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
     Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, Mistake>>()?, ..Report::default() })
 }
 
-/// Judges whether the answer is the smallest: whether a lower one misses some other goal. Each run of the lower one is new, so no number
-/// that is right stands in an exercise.
+/// Checks that the answer is minimal, meaning that a lower answer fails at least one other goal. The lower answer is actually run,
+/// so the exercise does not need to store the correct number.
 fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: u64, first_seed: u64) -> Judged {
     let lower = answer.lowered(by);
     let others = exercise.goals.iter().filter(|other| other.smallest_by.is_none());
-    // Settings that Kafka refuses reach no goal.
+    // Settings that Kafka rejects count as a failed goal.
     let mut reached =
         others.map(|other| judge_moments(exercise, other, &lower, first_seed).is_ok_and(|judged| judged.miss.is_none()));
     let miss = (lower != *answer && reached.all(|is_reached| is_reached)).then(|| {
         let settings: Vec<_> = lower.settings.iter().map(|(key, value)| format!("{key} = {value}")).collect();
-        let found = format!("the other goals are also reached with {by} less: {}", settings.join(", "));
+        let found = format!("the other goals also pass with a value that is {by} lower: {}", settings.join(", "));
         Miss { found, why: goal.why.clone(), ..Miss::default() }
     });
     Judged { text: goal.text.clone(), miss, reached_by: None }
 }
 
-/// Judges whether the number in the answer is the value `ask` of the run with its settings. A miss does not give that value away.
+/// Checks that the number in the answer equals the result of the query `ask` in a run with the answer's settings. A failure does
+/// not reveal the correct number.
 fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &str, first_seed: u64) -> Result<Judged, Mistake> {
     let key = exercise.may.say.as_deref().unwrap_or_default();
     let Some(said) = answer.said else {
@@ -210,11 +214,11 @@ fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &st
     };
     let values = vec![ExpectedValue { ask: ask.to_owned(), by: None, is: format!("= {said}") }];
     let judged = judge(exercise, &Goal { values, is_of_one_run: true, ..goal.clone() }, answer, first_seed, None)?;
-    let found = format!("you say {key} = {said}, and the run with your settings has another number");
+    let found = format!("your answer has {key} = {said}, but the run with your settings gives a different number");
     Ok(Judged { miss: judged.miss.map(|miss| Miss { found, steps: Vec::new(), ..miss }), ..judged })
 }
 
-/// Judges a goal at each of its moments. The first miss counts.
+/// Evaluates a goal with each of its fault timings, and stops at the first failure.
 fn judge_moments(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, first_seed: u64) -> Result<Judged, Mistake> {
     let mut judged = judge(exercise, goal, answer, first_seed, None)?;
     for fault in &goal.moments {
@@ -227,7 +231,7 @@ fn judge_moments(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, first
     Ok(judged)
 }
 
-/// `functions`: those of the student, which run on this thread only.
+/// Evaluates one goal. `functions` contains the student's Rust functions, which can run only on the current thread.
 pub(super) fn judge(
     exercise: &Exercise,
     goal: &Goal,
@@ -239,12 +243,12 @@ pub(super) fn judge(
     let without_run =
         |found, why: &str| Miss { run: None, rule: None, found, steps: Vec::new(), why: why.to_owned(), notes: Vec::new() };
     if let Some(most) = goal.faults_at_most {
-        let found = format!("your file has {} faults, and {most} are enough", answer.faults.len());
+        let found = format!("your file has {} faults, but the limit is {most}", answer.faults.len());
         return Ok(judged((answer.faults.len() > most).then(|| without_run(found, &goal.why)), None));
     }
     if answer.seed.is_some_and(|seed| seed < first_seed && first_seed != FIRST_SEED) {
-        let found = format!("your seeds begin at {first_seed}");
-        return Ok(judged(Some(without_run(found, "With a salt each student looks for another seed.")), None));
+        let found = format!("your seeds start at {first_seed}");
+        return Ok(judged(Some(without_run(found, "The salt gives each student a different range of seeds to search.")), None));
     }
     let mut run = run_of(exercise, goal, answer);
     let mut scenario = Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
@@ -265,10 +269,12 @@ pub(super) fn judge(
     let mut outcome = hold(&scenario, run.seed, true);
     let is_of_one_run = goal.seeds > 0 || goal.is_of_one_run || answer.seed.is_some() || functions.is_some();
     if !is_of_one_run && found(goal, &scenario, &outcome).is_none() {
-        // Most stories make no random choices, so that their text fits: their other runs are those with luck.
+        // Most lessons make no random choices, so that their guides match the run. Enable randomness to get different runs from
+        // other seeds.
         let others = RunSpec { is_lucky: scenario.luck == Luck::None, ..run.clone() };
         let lucky = self::scenario(goal, &others)?;
-        // The same for all: a limit that fits these latencies does not fit those of every salt.
+        // Use the same seeds for every student, because a limit that suits these seeds' latencies may not suit the latencies for
+        // every salt.
         let seeds = FIRST_SEED..FIRST_SEED + OTHER_SEEDS;
         if let Some(seed) = lowest(seeds, |seed| is_missed(&lucky, seed)) {
             (run, scenario) = (RunSpec { seed, ..others }, lucky);
@@ -280,14 +286,14 @@ pub(super) fn judge(
         return Ok(judged(None, (exercise.may.set.is_empty() && exercise.shop.is_none()).then_some(run)));
     };
     let steps = found.steps(&scenario, &outcome, trace);
-    // Of a wait its beginning: there the student can see what is missing.
+    // Open the run at the start of a wait, where the student can see what the client is waiting for.
     let is_wait = matches!(found.where_from, EvidenceSource::Wait(..));
     run.at = if is_wait { steps.first() } else { steps.last() }.copied();
-    // With a student's function the faults are those of the story.
+    // In a Rust exercise, the faults come from the scenario and not from the student.
     let is_theirs = functions.is_none();
     let notes = outcome.summary.faults.iter().filter(|fault| is_theirs && !fault.is_random && fault.effect.is_nothing());
     let why = match found.rule {
-        Some("assertions-hold") => "A process stops at once when its own state cannot be right.",
+        Some("assertions-hold") => "A process halts immediately when it detects that its own state is invalid.",
         _ => &goal.why,
     };
     let miss = Miss {
@@ -301,8 +307,8 @@ pub(super) fn judge(
     Ok(judged(Some(miss), None))
 }
 
-/// The run of a miss, for the screen. Its events are kept if no command can repeat it: the student's shop makes it, or `is_own`, their
-/// function or lines of the goal.
+/// Prepares a failing run for the terminal UI. The run's events are recorded if no command can reproduce it. This applies to the
+/// student's shop and, when `is_own` is set, to a run that uses the student's function or a goal's additional TOML.
 pub(super) fn recorded(exercise: &Exercise, run: RunSpec, is_own: bool, outcome: &Outcome) -> RunSpec {
     let Some(trace) = outcome.trace.as_ref().filter(|_| is_own || run.scenario.is_some()) else { return run };
     let story = format!("{}.trace", exercise.id);
@@ -310,7 +316,7 @@ pub(super) fn recorded(exercise: &Exercise, run: RunSpec, is_own: bool, outcome:
     RunSpec { story, settings: Vec::new(), faults: Vec::new(), is_lucky: false, scenario: None, recorded, ..run }
 }
 
-/// The lowest seed that misses, on all cores.
+/// Returns the lowest failing seed, searching on all cores.
 fn lowest(seeds: Range<u64>, is_missed: impl Fn(u64) -> bool + Sync) -> Option<u64> {
     let mut lowest: Option<u64> = None;
     explore(&Plan::of(seeds), is_missed, |seed, is_missed| {
@@ -328,7 +334,7 @@ pub(super) fn run_of(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -
         story: goal.story.as_ref().unwrap_or(&exercise.story).clone(),
         seed: 0,
         is_lucky: false,
-        // The last value of a key counts.
+        // If a key appears more than once, the last value wins.
         settings: answer.settings.iter().cloned().chain(own).collect(),
         faults: answer.faults.iter().chain(&goal.faults).cloned().collect(),
         at: None,
@@ -337,11 +343,11 @@ pub(super) fn run_of(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -
     }
 }
 
-/// The scenario of a run, which expects what the goal demands, and whose guide has only the goal's questions.
+/// Builds the scenario for a run. The scenario's expectations come from the goal, and its guide contains only the goal's queries.
 pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, Mistake> {
     let (name, text) =
         run.scenario.as_ref().map(|text| ("shop", text.as_str())).or_else(|| embedded(&run.story)).unwrap_or_else(|| {
-            panic!("an exercise is about `{}`, which is not built in", run.story);
+            panic!("an exercise refers to `{}`, which is not a built-in scenario", run.story);
         });
     let mut text = format!("{text}\n{}\n", goal.adds);
     for (index, value) in goal.values.iter().enumerate() {
@@ -357,31 +363,31 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, Mistake> 
     }
     let is_ours = |text: &str| (0..goal.values.len()).any(|index| text == marker(index));
     scenario.guide.retain(|moment| is_ours(&moment.text));
-    // Named checks are judged even if the settings do not promise them.
+    // The checks that the goal names are evaluated even if the settings do not guarantee them.
     let expect = Expectation { violated: goal.violated.clone(), holds: goal.holds.clone(), ..Expectation::default() };
     scenario.rules = vec![RuleBlock { name: goal.text.clone(), set: scenario.settings.clone(), expect: expect.clone() }];
     scenario.expect = expect;
     Ok(scenario)
 }
 
-/// The task speaks of milliseconds.
+/// Rounds a duration down to whole milliseconds, the precision that the tasks use.
 fn in_ms(length: Duration) -> Duration {
     Duration::from_millis(length.as_millis())
 }
 
-/// The text of the moment that asks for a value.
+/// Returns the text that identifies the guide entry for one of the goal's queries.
 fn marker(index: usize) -> String {
     format!("value {index} of the goal")
 }
 
-/// What a run did wrong.
+/// A way in which a run fails a goal.
 pub(super) struct FoundFault<'a> {
     text: String,
     rule: Option<&'a str>,
     where_from: EvidenceSource<'a>,
 }
 
-/// Where the steps that matter come from.
+/// The source of the steps that explain a failure.
 enum EvidenceSource<'a> {
     Check(&'a str),
     Count(&'a str, &'a str),
@@ -407,7 +413,7 @@ impl FoundFault<'_> {
     }
 }
 
-/// The first thing that the goal does not allow, if there is one.
+/// Returns the first way in which the run fails the goal, if there is one.
 pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) -> Option<FoundFault<'a>> {
     let violated = |name: &str| outcome.check(name).filter(|check| check.status == Status::Violated);
     let untested = |name: &&String| outcome.check(name).is_some_and(|check| check.status == Status::NotExercised);
@@ -416,22 +422,23 @@ pub(super) fn found<'a>(goal: &'a Goal, scenario: &Scenario, outcome: &Outcome) 
             return Some(FoundFault { text: check.detail.clone(), rule: Some(name), where_from: EvidenceSource::Check(name) });
         }
     }
-    // A rule that nothing could break is not kept: with acks=0 no record is lost, since none was acknowledged.
+    // A check that was never exercised does not count as passed. For example, acks=0 loses no acknowledged record only because no
+    // record is acknowledged.
     if let Some(name) = goal.holds.iter().find(untested) {
         let detail = outcome.check(name).map_or("", |check| &check.detail);
-        let text = format!("nothing in this run could show it ({detail})");
+        let text = format!("this run never exercised the check ({detail})");
         return Some(FoundFault { text, rule: Some(name), where_from: EvidenceSource::Check(name) });
     }
     let held = goal.violated.iter().find(|name| violated(name).is_none());
     if let Some(name) = held {
         let detail = outcome.check(name).map_or("", |check| &check.detail);
-        let text = format!("the rule was not broken in this run ({detail})");
+        let text = format!("this run did not violate the check ({detail})");
         return Some(FoundFault { text, rule: Some(name), where_from: EvidenceSource::Check(name) });
     }
     let disorder = || {
         let trace = outcome.trace.as_ref()?;
         let (key, steps) = goal.keys_in_order.iter().find_map(|key| Some((key, steps::of_disorder(trace, key)?)))?;
-        let text = format!("a later record of {key} was processed before an earlier one");
+        let text = format!("the records with key {key} were processed out of order");
         Some(FoundFault { text, rule: None, where_from: EvidenceSource::Value(steps) })
     };
     value(goal, scenario, outcome)
@@ -449,8 +456,9 @@ fn value<'a>(goal: &Goal, scenario: &Scenario, outcome: &Outcome) -> Option<Foun
     goal.values.iter().enumerate().find_map(|(index, value)| {
         let answer = guide.moments.iter().find(|moment| moment.text == marker(index)).and_then(|moment| moment.question.as_ref());
         let Some(answer) = answer.map(|question| &question.answer) else {
-            // With these settings there is nothing to ask about, such as a partition that the topic does not have.
-            let text = format!("with these settings there is no such thing as the {}", value.ask);
+            // With these settings, the query refers to something that does not exist, such as a partition that the topic does not
+            // have.
+            let text = format!("the value \"{}\" does not exist with these settings", value.ask);
             return Some(FoundFault { text, rule: None, where_from: EvidenceSource::Value(Vec::new()) });
         };
         let is_met = wanted::is_met(&value.is, &answer.right);
@@ -465,7 +473,7 @@ fn orders<'a>(goal: &Goal, outcome: &Outcome) -> Option<FoundFault<'a>> {
     let mishaps = orders.mishaps().filter_map(|(name, mishaps, what)| Some((goal.orders.get(name)?, mishaps, what)));
     let mut missed = mishaps.filter(|(wanted, mishaps, _)| !wanted::is_met(wanted, &mishaps.count.to_string()));
     missed.next().map(|(wanted, mishaps, what)| {
-        let text = format!("{} of {} orders {what}, and the goal is {}", mishaps.count, orders.taken, wanted::words(wanted));
+        let text = format!("{} of {} orders {what}, but the goal is {}", mishaps.count, orders.taken, wanted::words(wanted));
         FoundFault { text, rule: None, where_from: EvidenceSource::Value(mishaps.steps) }
     })
 }
@@ -473,7 +481,7 @@ fn orders<'a>(goal: &Goal, outcome: &Outcome) -> Option<FoundFault<'a>> {
 fn count<'a>(goal: &'a Goal, outcome: &Outcome) -> Option<FoundFault<'a>> {
     goal.counts.iter().find_map(|(name, wanted)| {
         let count = outcome.counts.by_name(name)?;
-        let text = format!("{}: {count}, and the goal is {}", name.replace('-', " "), wanted::words(wanted));
+        let text = format!("{}: {count}, but the goal is {}", name.replace('-', " "), wanted::words(wanted));
         let is_met = wanted::is_met(wanted, &count.to_string());
         (!is_met).then(|| FoundFault { text, rule: None, where_from: EvidenceSource::Count(name, wanted) })
     })
@@ -484,13 +492,13 @@ fn wait<'a>(goal: &Goal, account: &Account) -> Option<FoundFault<'a>> {
         |span: check::account::Span, most: Option<u64>| most.is_some_and(|most| span.length > Duration::from_millis(most));
     let writes = account.producers.iter().find(|producer| too_long(producer.without_writes, goal.writes_wait_ms)).map(|producer| {
         let (span, name) = (producer.without_writes, &producer.client);
-        let text = format!("{name} had records to send, and none was acknowledged for {}", in_ms(span.length));
+        let text = format!("{name} had records to send but received no acknowledgment for {}", in_ms(span.length));
         FoundFault { text, rule: None, where_from: EvidenceSource::Wait(Some(name.clone()), span.from, span.length) }
     });
     let reads = || {
         let reader = account.readers.iter().find(|reader| too_long(reader.without_reads, goal.reads_wait_ms))?;
         let span = reader.without_reads;
-        let text = format!("{} had records in {}, and read none for {}", reader.name, reader.longest_partition, in_ms(span.length));
+        let text = format!("{} had unread records in {} but consumed none for {}", reader.name, reader.longest_partition, in_ms(span.length));
         Some(FoundFault { text, rule: None, where_from: EvidenceSource::Wait(None, span.from, span.length) })
     };
     writes.or_else(reads)

@@ -1,17 +1,16 @@
-//! The exercises of the course, and their grader.
+//! The course exercises and their grader.
 //!
-//! An exercise is a file in `exercises/`: a task about one of the embedded scenarios, and goals. A student's answer is a short TOML file
-//! with settings, a seed or faults. To grade it, the scenario runs with them, once or with many seeds, and each goal is judged by what
-//! happened: the checks, the counts, the values that a guide can ask for, and how long clients had to wait.
+//! An exercise is a file in `exercises/` that contains a task for one of the built-in scenarios and a list of goals. A student's
+//! answer is a short TOML file with settings, a seed or faults. The grader applies the answer to the scenario and runs it with one
+//! or more seeds. It then evaluates each goal against the run's checks, counters, guide queries and client wait times.
 //!
-//! Some answers are a function in Rust instead, see [`rust`], and some a whole scenario, see [`shop`].
+//! Some answers are instead a Rust function (see [`rust`]) or a complete scenario (see [`shop`]).
 //!
-//! [`exercise`] reads the exercises, [`answer`] the student's file, [`grade`](mod@grade) judges it, [`text`] prints the result, and [`progress`] and
-//! [`folder`] keep what the student has done. A [`receipt`] is for the teacher, who grades it again.
+//! [`exercise`] parses the exercises, and [`answer`] parses the student's file. [`grade`](mod@grade) grades the answer, and
+//! [`text`] formats the result. [`progress`] and [`folder`] store the student's work. A [`receipt`] bundles the answers for a
+//! teacher, who regrades them.
 //!
-//! Invariant: no result is stored in an exercise. Each answer that reaches the goals passes, not only the reference solution.
-//!
-//! Called by: `tribunal learn`.
+//! Invariant: an exercise stores no expected result. Every answer that meets the goals passes, not only the reference solution.
 
 pub mod answer;
 pub mod exercise;

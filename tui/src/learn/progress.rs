@@ -1,4 +1,4 @@
-//! What a student has done: a text file that people can read and edit.
+//! A student's progress, stored in a text file that can be edited by hand.
 //!
 //! ```text
 //! passed 06-durable 2026-12-20
@@ -9,7 +9,7 @@
 //! salt alice
 //! ```
 //!
-//! Invariant: a line that is not understood stays as it is.
+//! Invariant: unrecognized lines are preserved.
 
 use std::io;
 use std::path::Path;
@@ -17,10 +17,10 @@ use std::path::Path;
 use super::folder::{self, UnreadableFile};
 use crate::files;
 
-/// The name of the file in the student's folder.
+/// The name of the progress file in the student's directory.
 pub const FILE: &str = "tribunal-learn.txt";
 
-const HEAD: &str = "# What you have done in `tribunal learn`. You may edit this file.";
+const HEAD: &str = "# Your progress in `tribunal learn`. You can edit this file.";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CourseProgress {
@@ -28,7 +28,8 @@ pub struct CourseProgress {
 }
 
 impl CourseProgress {
-    /// Errors: there is a file of this name that cannot be read. It must not be replaced.
+    /// Reads the progress file. Returns an error if the file exists but cannot be read, in which case the caller must not overwrite
+    /// it.
     pub fn read(folder: &Path) -> Result<Self, UnreadableFile> {
         match folder::read(&folder.join(FILE)) {
             Ok(text) => Ok(Self { lines: text.lines().map(str::to_owned).collect() }),
@@ -41,7 +42,7 @@ impl CourseProgress {
         files::replace(&folder.join(FILE), &format!("{}\n", self.lines.join("\n")))
     }
 
-    /// The value behind `word id`, in the last line that has it.
+    /// Returns the value from the last line that starts with `word id`.
     fn value(&self, word: &str, id: &str) -> Option<&str> {
         self.lines.iter().rev().find_map(|line| {
             let mut words = line.split_whitespace();
@@ -69,13 +70,13 @@ impl CourseProgress {
         self.value("passed", id).is_some() && !self.is_missed(id)
     }
 
-    /// Whether an answer that passed was changed since, and missed a goal when it was last graded.
+    /// Returns whether an answer that once passed has since been changed and failed its most recent grading.
     #[must_use]
     pub fn is_missed(&self, id: &str) -> bool {
         self.value("missed", id).is_some()
     }
 
-    /// Notes that an exercise is passed. Returns whether that is new: the date of the first time stays.
+    /// Records that an exercise has passed, and returns whether its status changed. The date of the first pass is preserved.
     pub fn pass(&mut self, id: &str, date: &str) -> bool {
         let is_new = !self.is_passed(id);
         self.remove("missed", id);
@@ -85,7 +86,7 @@ impl CourseProgress {
         is_new
     }
 
-    /// Notes that an answer misses a goal. Returns whether that is news: it had passed.
+    /// Records that a previously passing answer has failed. Returns whether the exercise had passed before.
     pub fn miss(&mut self, id: &str, date: &str) -> bool {
         let was_passed = self.is_passed(id);
         if was_passed {
@@ -94,13 +95,13 @@ impl CourseProgress {
         was_passed
     }
 
-    /// What stands for the text that was graded last, of an answer that passed.
+    /// Returns the hash of the last answer that passed.
     #[must_use]
     pub fn answer(&self, id: &str) -> Option<&str> {
         self.value("answer", id)
     }
 
-    /// Returns whether it is another text.
+    /// Stores the hash of a passing answer, and returns whether it differs from the previous hash.
     pub fn set_answer(&mut self, id: &str, mark: &str) -> bool {
         let is_new = self.answer(id) != Some(mark);
         if is_new {
@@ -109,7 +110,7 @@ impl CourseProgress {
         is_new
     }
 
-    /// How many hints the student has seen.
+    /// Returns the number of hints that the student has seen.
     #[must_use]
     pub fn hints(&self, id: &str) -> usize {
         self.value("hint", id).and_then(|number| number.parse().ok()).unwrap_or(0)
@@ -119,7 +120,7 @@ impl CourseProgress {
         self.set("hint", id, &number.to_string());
     }
 
-    /// The word that gives this student other seeds.
+    /// Returns the salt, which determines the student's seeds.
     #[must_use]
     pub fn salt(&self) -> Option<&str> {
         self.single("salt")
@@ -129,7 +130,7 @@ impl CourseProgress {
         self.set_single("salt", salt);
     }
 
-    /// The exercise that the student has chosen instead of the next one.
+    /// Returns the exercise that the student explicitly selected.
     #[must_use]
     pub fn chosen(&self) -> Option<&str> {
         self.single("chosen")
@@ -139,7 +140,7 @@ impl CourseProgress {
         self.set_single("chosen", id);
     }
 
-    /// The value of a line that there is once.
+    /// Returns the value of a key that appears only once in the file.
     fn single(&self, word: &str) -> Option<&str> {
         let line = self.lines.iter().rev().find(|line| line.split_whitespace().next() == Some(word))?;
         line.split_whitespace().nth(1)
@@ -153,7 +154,7 @@ impl CourseProgress {
         self.lines.push(format!("{word} {value}"));
     }
 
-    /// Forgets an exercise.
+    /// Removes all progress for an exercise.
     pub fn reset(&mut self, id: &str) {
         self.remove("passed", id);
         self.remove("missed", id);

@@ -1,4 +1,5 @@
-//! A receipt: all answers of a student in one file, for a teacher. It has no results: whoever gets it grades the answers again.
+//! A receipt is a single file that contains all of a student's answers, for submission to a teacher. Receipts contain no grades,
+//! because the teacher regrades the answers.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -12,26 +13,26 @@ use super::exercise::Exercise;
 use super::folder;
 use super::progress::CourseProgress;
 
-/// The end of the name of a receipt.
+/// The file name suffix of a receipt.
 pub const ENDING: &str = ".receipt.toml";
 
-/// The number of the course. It goes up when exercises ask something else, and `exercises/earlier` keeps what they asked. A receipt has it
-/// behind the version, since the program's number alone does not tell.
+/// The course version. Increment it when an exercise's requirements change, and keep the old exercise in `exercises/earlier`. A
+/// receipt appends the course version to the program version, because the program version alone does not identify the course.
 const COURSE: u32 = 3;
 const COURSE_SIGN: &str = "+course.";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Receipt {
-    /// The version that wrote it.
+    /// The version of the program that wrote the receipt.
     pub version: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub salt: Option<String>,
-    /// The text of each answer, by the id of its exercise.
+    /// The text of each answer, keyed by exercise ID.
     pub answers: BTreeMap<String, String>,
 }
 
-/// Whether it can be the name of a student, and a part of a file's name.
+/// Returns whether `name` is a valid student name, which must be safe to use in a file name.
 #[must_use]
 pub fn is_name(name: &str) -> bool {
     let is_plain = |letter: char| letter.is_alphanumeric() || matches!(letter, '-' | '_' | '.');
@@ -39,59 +40,60 @@ pub fn is_name(name: &str) -> bool {
 }
 
 impl Receipt {
-    /// These answers, written by this release.
+    /// Creates a receipt for these answers with the current version.
     #[must_use]
     pub fn with(salt: Option<String>, answers: BTreeMap<String, String>) -> Self {
         Self { version: format!("{PROGRAM}{COURSE_SIGN}{COURSE}"), salt, answers }
     }
 
-    /// All answers in a folder that can be read.
+    /// Creates a receipt from all readable answers in a directory.
     #[must_use]
     pub fn of(folder: &Path, exercises: &[Exercise], progress: &CourseProgress) -> Self {
         let answer = |exercise: &Exercise| Some((exercise.id.to_owned(), folder::read(&folder.join(exercise.file())).ok()?));
-        // All pieces of the shop are about one file: that it is there does not say which of them were begun.
+        // All shop exercises share one file, so the file's existence does not show which of them the student has started.
         let is_answered = |exercise: &&Exercise| exercise.shop.is_none() || progress.is_passed(exercise.id);
         let answers = exercises.iter().filter(is_answered).filter_map(answer).collect();
         Self::with(progress.salt().map(str::to_owned), answers)
     }
 
-    /// The course whose answers it has. The first one did not write its number.
+    /// Returns the course version that the answers belong to. Receipts from the first course have no course version, so the default
+    /// is 1.
     #[must_use]
     pub fn course(&self) -> u32 {
         self.version.split_once(COURSE_SIGN).and_then(|(_, course)| course.parse().ok()).unwrap_or(1)
     }
 
-    /// The text of its file.
+    /// Returns the contents of the receipt file.
     #[must_use]
     pub fn text(&self) -> String {
-        let values = toml::to_string(self).expect("texts by name can always be written");
-        format!("# Answers of `tribunal learn`. To grade them: tribunal learn grade FOLDER\n{values}")
+        let values = toml::to_string(self).expect("a map of strings should always serialize");
+        format!("# Answers for `tribunal learn`. To grade them, run: tribunal learn grade DIRECTORY\n{values}")
     }
 
-    /// Errors: why the file is not a receipt, as a sentence.
+    /// Reads a receipt. Returns an error message if the file is not a valid receipt.
     pub fn read(path: &Path) -> Result<Self, String> {
         let text = folder::read(path).map_err(|error| error.to_string())?;
         toml::from_str(&text).map_err(|error| format!("{} is not a receipt: {}", path.display(), error.message()))
     }
 }
 
-/// The receipts in a folder, as browsers, mail programs and course systems save them: `ben.receipt (1).toml`, `carla.receipt.toml.txt`,
-/// a folder for each student.
+/// The receipts found in a directory. The search accepts the names and layouts that browsers, email clients and learning management
+/// systems produce, such as `ben.receipt (1).toml`, `carla.receipt.toml.txt` or one directory per student.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Receipts {
-    /// Each with the name of its student, in the order of these names.
+    /// The student name and path of each receipt, sorted by name.
     pub found: Vec<(String, PathBuf)>,
-    /// The other files.
+    /// The files that are not receipts.
     pub left_out: Vec<PathBuf>,
 }
 
-/// How deep folders are looked through. A course system makes one or two.
+/// The maximum directory depth to search. Learning management systems create one or two levels.
 const DEPTH_MAX: usize = 4;
-/// More files are no class.
+/// The maximum number of files to examine, which is more than any class submits.
 const FILES_MAX: usize = 10_000;
 
 impl Receipts {
-    /// Errors: the folder cannot be read, or it has more than 10,000 files.
+    /// Finds the receipts in a directory. Returns an error if the directory cannot be read or contains more than 10,000 files.
     pub fn find(folder: &Path) -> io::Result<Self> {
         let (mut receipts, mut count) = (Self::default(), 0);
         receipts.look_into(folder, 0, &mut count)?;
@@ -100,7 +102,7 @@ impl Receipts {
         receipts.found.iter().for_each(|(_, path)| *names.entry(named(path)).or_default() += 1);
         for (name, path) in &mut receipts.found {
             *name = named(path);
-            // Where each student has a folder, all files may have one name.
+            // If each student has a separate directory, the receipts may all have the same file name.
             if names.get(name).is_some_and(|count| *count > 1) {
                 let below = path.strip_prefix(folder).unwrap_or(path).with_extension("");
                 *name = below.to_string_lossy().into_owned();
@@ -118,7 +120,7 @@ impl Receipts {
             if entry.file_name().to_string_lossy().starts_with('.') {
                 continue;
             }
-            // A link to a folder may lead back to this one.
+            // Do not follow symbolic links to directories, because they can form a cycle.
             if kind.is_dir() {
                 if depth < DEPTH_MAX {
                     self.look_into(&path, depth + 1, count)?;
@@ -127,7 +129,7 @@ impl Receipts {
             }
             *count += 1;
             if *count > FILES_MAX {
-                return Err(io::Error::other(format!("it has more than {FILES_MAX} files")));
+                return Err(io::Error::other(format!("the directory contains more than {FILES_MAX} files")));
             }
             let has_name = path.file_name().is_some_and(|name| name.to_string_lossy().to_lowercase().contains(".receipt"));
             if has_name || Receipt::read(&path).is_ok() {
@@ -140,15 +142,15 @@ impl Receipts {
     }
 }
 
-/// `ben` of `Ben.receipt (1).toml`, as the student wrote it.
+/// Extracts the student's name from a receipt's file name, preserving case. For example, `Ben.receipt (1).toml` gives `Ben`.
 fn student_of(path: &Path) -> Option<String> {
     let name = path.file_name()?.to_string_lossy().into_owned();
     let end = name.to_lowercase().find(".receipt").or_else(|| name.find('.')).unwrap_or(name.len());
-    // Where small letters have another length, the name is cut at its first dot.
+    // Lowercasing can change a string's length in bytes. If the index is then invalid, use the text before the first dot.
     Some(name.get(..end).or_else(|| name.split('.').next()).unwrap_or_default().to_owned())
 }
 
-/// A field of comma-separated values. A spreadsheet would take a text that begins with `=` for a formula.
+/// Escapes a CSV field, and prevents spreadsheets from interpreting text that starts with `=` as a formula.
 #[must_use]
 pub fn field(text: &str) -> String {
     let guard = if text.starts_with(['=', '+', '-', '@', '\t', '\r']) { "'" } else { "" };

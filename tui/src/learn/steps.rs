@@ -1,4 +1,4 @@
-//! The two steps of a run that matter for a missed goal.
+//! Selects up to two steps of a run that explain a failed goal.
 
 use tribunal::check::{CheckResult, Checks};
 use tribunal::event::{ClientFact, Event, Fact, FaultFact, GroupFact};
@@ -9,8 +9,9 @@ use tribunal::trace::{Trace, cause, life};
 
 use super::wanted;
 
-/// The step that violated a check, after the one that made it possible: the acknowledgement of a lost record, the commit of the offset
-/// from which a group reads on, else the last cause that can be seen on the screen.
+/// Returns the step that violated a check, preceded by the step that led to it. The earlier step can be the acknowledgment of a
+/// lost record or the commit of the offset from which a group resumed. Otherwise, it is the most recent cause that the terminal UI
+/// shows.
 pub(super) fn of_violation(trace: &Trace, check: &CheckResult) -> Vec<Step> {
     let Some(step) = check.step else { return Vec::new() };
     let named = named_step(&check.detail).filter(|earlier| *earlier < step);
@@ -22,14 +23,14 @@ pub(super) fn of_violation(trace: &Trace, check: &CheckResult) -> Vec<Step> {
     earlier.into_iter().chain([step]).collect()
 }
 
-/// For a consumer that begins to read somewhere: the step that committed this offset.
+/// If a consumer sets its position at `step`, returns the step that committed that offset.
 fn commit_of(trace: &Trace, step: Step) -> Option<Step> {
     let Fact::Client(ClientFact::PositionSet { partition: read, offset: from, .. }) = &trace.event(step)?.fact else { return None };
     let is_commit = |event: &&Event| matches!(&event.fact, Fact::Group(GroupFact::OffsetCommitted { partition, offset, .. }) if partition == read && offset == from);
     trace.events.iter().rev().skip_while(|event| event.step > step).find(is_commit).map(|event| event.step)
 }
 
-/// For a consumer that is assigned a partition: the step that assigned it to another member before.
+/// If a consumer is assigned a partition at `step`, returns the step that previously assigned the partition to another member.
 fn assignment_before(trace: &Trace, step: Step) -> Option<Step> {
     let event = trace.event(step)?;
     let Fact::Client(ClientFact::PartitionsAssigned { group: joined, partitions: taken, .. }) = &event.fact else { return None };
@@ -42,7 +43,7 @@ fn assignment_before(trace: &Trace, step: Step) -> Option<Step> {
     trace.events.iter().rev().skip_while(|event| event.step >= step).find(shares).map(|event| event.step)
 }
 
-/// The steps that processed two records of a key in another order than the one in which they were written.
+/// Returns two steps that processed records with `key` in a different order than the records were written.
 pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
     let written = life::find(&trace.events, &trace.names(), &format!("key={key}")).unwrap_or_default();
     let mut last: Option<(usize, Step)> = None;
@@ -58,17 +59,18 @@ pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
     None
 }
 
-/// The first `#849` in a text.
+/// Returns the first step reference, such as `#849`, in `text`.
 fn named_step(text: &str) -> Option<Step> {
     let (_, after) = text.split_once('#')?;
     let digits = after.split(|letter: char| !letter.is_ascii_digit()).next()?;
     digits.parse().ok().map(Step)
 }
 
-/// A count that rises more often than this is about an amount: no single step of it matters.
+/// The maximum number of increments for which steps are reported. If a counter increases more often, no single step is significant.
 const RISES_MAX: usize = 50;
 
-/// The last steps of a run in which something did not happen: the faults, else the last poll that returned records.
+/// Returns the steps to show when an expected event did not occur: the last faults or, if there were none, the last poll that
+/// returned records.
 pub(super) fn of_nothing(trace: &Trace) -> Vec<Step> {
     let last = |is_meant: fn(&Fact) -> bool, count: usize| {
         let mut steps: Vec<_> =
@@ -76,7 +78,7 @@ pub(super) fn of_nothing(trace: &Trace) -> Vec<Step> {
         steps.reverse();
         steps
     };
-    // Among many random faults none matters more than the others.
+    // In a run with random faults, no single fault is more relevant than the others.
     if trace.events.iter().any(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultDrawn { .. }))) {
         return Vec::new();
     }
@@ -84,7 +86,7 @@ pub(super) fn of_nothing(trace: &Trace) -> Vec<Step> {
     if faults.is_empty() { last(|fact| matches!(fact, Fact::Client(ClientFact::PollReturned { .. })), 1) } else { faults }
 }
 
-/// The step at which a count passed its limit, or the last one that raised it, after the one that raised it before.
+/// Returns the last two steps that increased a counter, stopping at the step where the counter exceeded its limit.
 pub(super) fn of_count(scenario: &Scenario, events: &[Event], name: &str, wanted: &str) -> Vec<Step> {
     let mut checks = Checks::new(scenario.promises());
     let mut count = 0;
@@ -105,7 +107,7 @@ pub(super) fn of_count(scenario: &Scenario, events: &[Event], name: &str, wanted
     if raised.len() > RISES_MAX { Vec::new() } else { raised.split_off(raised.len().saturating_sub(2)) }
 }
 
-/// The last steps of a client at the beginning and at the end of the time in which it waited.
+/// Returns a client's most recent key events at the start and at the end of a wait.
 pub(super) fn of_wait(events: &[Event], client: Option<ProcessId>, from: Instant, to: Instant) -> Vec<Step> {
     let at = |time: Instant| {
         let until = events.partition_point(|event| event.at <= time);

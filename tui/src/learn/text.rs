@@ -1,4 +1,4 @@
-//! What `tribunal learn` prints: plain text for 80 columns.
+//! Formats the output of `tribunal learn` as plain text for an 80-column terminal.
 
 use super::exercise::Exercise;
 use super::grade::{Miss, Report};
@@ -8,7 +8,7 @@ use crate::panes::put::wrapped;
 /// The width of the printed text, in columns.
 const WIDTH: usize = 78;
 
-/// Breaks a text into lines. Each line of the text is a paragraph; one that begins with blanks stays as it is.
+/// Wraps text to the output width. Each input line is a paragraph, and a line that starts with a space is not wrapped.
 #[must_use]
 pub fn paragraphs(text: &str, first: &str, next: &str) -> String {
     let mut broken = String::new();
@@ -26,7 +26,7 @@ pub fn paragraphs(text: &str, first: &str, next: &str) -> String {
     broken
 }
 
-/// The student's file at the beginning: the task as a comment, and the starter.
+/// Returns the initial contents of the student's file: the task as a comment, followed by the starter.
 #[must_use]
 pub fn starter(exercise: &Exercise) -> String {
     if exercise.shop.is_some() {
@@ -35,12 +35,12 @@ pub fn starter(exercise: &Exercise) -> String {
     let (id, title) = (exercise.id, &exercise.title);
     let sign = if exercise.rust.is_some() { "//!" } else { "#" };
     let task = paragraphs(&exercise.task, &format!("{sign} "), &format!("{sign} "));
-    let check = format!("{sign} Change what is below, save, and run: tribunal learn check {id}");
+    let check = format!("{sign} Edit the lines below, save, and run: tribunal learn check {id}");
     format!("{sign} {id}: {title}\n{sign}\n{task}{sign}\n{check}\n\n{}\n", exercise.starter.trim())
 }
 
-/// The list of all exercises with the progress. `next`: the one that the student does now. `shop`: how the student's shop does, as a
-/// sentence.
+/// Formats the list of exercises with the student's progress. `next` is the current exercise, and `shop` is a one-sentence summary
+/// of the student's shop.
 #[must_use]
 pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exercise>, shop: Option<&str>) -> String {
     let passed = exercises.iter().filter(|exercise| progress.is_passed(exercise.id)).count();
@@ -48,8 +48,8 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
     let mut section = "";
     for exercise in exercises {
         let heading = match exercise {
-            Exercise { shop: Some(_), .. } => "Your own shop, one file that grows with the chapters:",
-            Exercise { rust: Some(_), .. } => "In Rust, for those who want to write a part of Kafka:",
+            Exercise { shop: Some(_), .. } => "Build your own shop, in one file that grows with each chapter:",
+            Exercise { rust: Some(_), .. } => "Implement parts of Kafka in Rust (optional):",
             _ => "",
         };
         if heading != section {
@@ -61,90 +61,92 @@ pub fn list(exercises: &[Exercise], progress: &CourseProgress, next: Option<&Exe
         }
         let state = match progress.is_passed(exercise.id) {
             true => "passed",
-            false if progress.is_missed(exercise.id) => "missed",
+            false if progress.is_missed(exercise.id) => "failed",
             false if next.is_some_and(|next| next.id == exercise.id) => "next",
             false => "",
         };
         text += &format!("  {state:<7} {:<18} {:>2} min  {}\n", exercise.id, exercise.minutes, exercise.title);
     }
     text += match next {
-        Some(next) if next.rust.is_some() => "\n`tribunal learn next` begins the next one. It needs `rustc`, and an editor.\n",
-        Some(_) => "\n`tribunal learn next` begins the next one. No Rust is needed, only an editor.\n",
-        None => "\nAll are passed.\n",
+        Some(next) if next.rust.is_some() => "\nRun `tribunal learn next` to continue. You need `rustc` and an editor.\n",
+        Some(_) => "\nRun `tribunal learn next` to continue. You need only an editor, not Rust.\n",
+        None => "\nYou have passed all exercises.\n",
     };
     text
 }
 
-/// The task of an exercise, and what to do about it. `file` is the student's file.
+/// Formats an exercise's task and the related commands. `file` is the path of the student's answer file.
 #[must_use]
 pub fn task(exercise: &Exercise, file: &str) -> String {
     let Exercise { id, title, chapter, minutes, story, task, .. } = exercise;
     let mut text = format!("{id}: {title}\nabout {minutes} minutes\n\n{}", paragraphs(task, "", ""));
-    text += &format!("\nYour answer goes into {file}. Open it in an editor.\n\n");
-    let shown = if exercise.shop.is_some() { (file, "shows your shop") } else { (story.as_str(), "shows the story") };
+    text += &format!("\nOpen {file} in an editor and write your answer there.\n\n");
+    let shown = if exercise.shop.is_some() { (file, "shows a run of your shop") } else { (story.as_str(), "shows the scenario") };
     let commands = [
-        (format!("book {chapter}"), "is the chapter for it"),
+        (format!("book {chapter}"), "opens the related chapter"),
         (format!("watch {}", shown.0), shown.1),
         (format!("learn check {id}"), "grades your answer"),
         (format!("learn watch {id}"), "grades it each time you save"),
-        (format!("learn hint {id}"), "prints one of three hints"),
+        (format!("learn hint {id}"), "prints the next of three hints"),
     ];
     text + &commands.map(|(command, what)| format!("  tribunal {command:<30} {what}\n")).concat()
 }
 
-/// What to do after an exercise is passed. `next`: the first one that is not.
+/// Formats the message that follows a passed exercise. `next` is the next exercise that the student has not passed.
 #[must_use]
 pub fn after(next: Option<&Exercise>) -> String {
     match next {
-        Some(next) => format!("\nNext: {}, {}. Begin with: tribunal learn next", next.id, next.title),
-        None => "\nAll exercises are passed.".to_owned(),
+        Some(next) => format!("\nNext: {} ({}). Start it with: tribunal learn next", next.id, next.title),
+        None => "\nYou have passed all exercises.".to_owned(),
     }
 }
 
-/// The result of an answer.
+/// Formats the result of grading an answer.
 #[must_use]
 pub fn report(exercise: &Exercise, report: &Report) -> String {
     let mut text = format!("{}: {}\n\n", exercise.id, exercise.title);
     for goal in &report.goals {
-        let mark = if goal.miss.is_none() { "  reached  " } else { "  MISSED   " };
+        let mark = if goal.miss.is_none() { "  passed   " } else { "  FAILED   " };
         text += &paragraphs(&goal.text, mark, "           ");
     }
     text.push('\n');
     if report.is_passed() {
         if report.is_of_earlier {
             let asks =
-                "Passed, as an earlier release asked it. Your answer counts. The exercise asks something else now; to try that:";
+                "Passed an earlier version of this exercise, so your answer still counts. The exercise has changed since \
+                 then. To try the new version, run:";
             return text + &paragraphs(asks, "", "") + &format!("  tribunal learn reset {}\n", exercise.id);
         }
         text += "Passed.\n\n";
         text += &paragraphs(&exercise.note, "", "");
-        text += &report.run().map_or_else(String::new, |run| format!("\nWatch it happen:\n  {}\n", run.command()));
+        text += &report.run().map_or_else(String::new, |run| format!("\nTo watch the run:\n  {}\n", run.command()));
         return text;
     }
-    // One is enough to go on. Of a function the second one shows what its first wrong answer does to a cluster.
+    // One failure is enough to work on. For a Rust function, also show the second failure, which demonstrates how the wrong result
+    // affects a cluster.
     let is_function = exercise.rust.as_ref().is_some_and(|task| task.source.is_some());
     let most = if is_function { 2 } else { 1 };
     let mut misses: Vec<_> = report.misses().take(most).collect();
     misses.dedup_by_key(|(_, miss)| *miss);
     for (goal, miss) in misses {
-        text += &paragraphs(&format!("Missed: {}", goal.text), "", "  ");
+        text += &paragraphs(&format!("Failed goal: {}", goal.text), "", "  ");
         for (label, words) in explained(miss) {
             text += &paragraphs(&words, &format!("  {label:<9}"), "           ");
         }
         if let Some(run) = &miss.run {
-            // On one line, so that it can be copied.
+            // Keep the command on one line so that it can be copied.
             text += &format!("  see      {}\n", run.command());
         }
         text.push('\n');
     }
-    text + &format!("Not passed yet. A hint: tribunal learn hint {}\n", exercise.id)
+    text + &format!("Not passed yet. For a hint, run: tribunal learn hint {}\n", exercise.id)
 }
 
-/// What happened, the rule, the steps that matter, and why: each with its label.
+/// Returns the labeled rows that explain a failure: what happened, the check, the relevant steps and the cause.
 #[must_use]
 pub fn explained(miss: &Miss) -> Vec<(&'static str, String)> {
     let mut rows = vec![("found", miss.found.clone())];
-    rows.extend(miss.rule.iter().map(|rule| ("rule", format!("{}: {}", rule.name, rule.sentence))));
+    rows.extend(miss.rule.iter().map(|rule| ("check", format!("{}: {}", rule.name, rule.sentence))));
     let label = |index| if index == 0 { "steps" } else { "" };
     let steps = miss.steps.iter().enumerate();
     rows.extend(steps.map(|(index, step)| (label(index), format!("{} {} (step {})", step.time, step.text, step.step.0))));
@@ -153,14 +155,14 @@ pub fn explained(miss: &Miss) -> Vec<(&'static str, String)> {
     rows
 }
 
-/// The hints that the student has seen so far.
+/// Formats the hints that the student has seen so far.
 #[must_use]
 pub fn hints(exercise: &Exercise, seen: usize) -> String {
     let all = exercise.hints.len();
     let hints = exercise.hints.iter().take(seen).enumerate();
     let mut text: String = hints.map(|(index, hint)| paragraphs(hint, &format!("{}. ", index + 1), "   ")).collect();
     text += &match all - seen.min(all) {
-        0 => format!("\nThere are no more hints. The solution: tribunal learn solution {}\n", exercise.id),
+        0 => format!("\nNo more hints. To see a solution, run: tribunal learn solution {}\n", exercise.id),
         1 => "\nThere is one more hint.\n".to_owned(),
         left => format!("\nThere are {left} more hints.\n"),
     };

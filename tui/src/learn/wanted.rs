@@ -1,8 +1,9 @@
-//! What a value must be: `= b2`, `!= none`, `<= 8`.
+//! Conditions on a value, such as `= b2`, `!= none` or `<= 8`.
 
 use std::cmp::Ordering;
 
-/// Each sign with its words. `<=` comes before `<`, since the first one that matches is taken.
+/// The comparison operators, with their descriptions and the orderings that they accept. `<=` must come before `<`, because the
+/// first matching prefix is used.
 const SIGNS: [(&str, &str, &[Ordering]); 6] = [
     ("<=", "at most", &[Ordering::Less, Ordering::Equal]),
     (">=", "at least", &[Ordering::Greater, Ordering::Equal]),
@@ -12,21 +13,21 @@ const SIGNS: [(&str, &str, &[Ordering]); 6] = [
     ("=", "exactly", &[Ordering::Equal]),
 ];
 
-/// The limit, with the words and the results of its sign.
+/// Parses a condition into its operand, the operator's description and the orderings that the operator accepts.
 ///
-/// Panics: `wanted` has no sign. It comes from an exercise, and a test reads them all.
+/// Panics if `wanted` has no operator. Conditions come from the built-in exercises, and a test loads all of them.
 fn read(wanted: &str) -> (&str, &'static str, &'static [Ordering]) {
     let found = SIGNS.iter().find_map(|(sign, words, fits)| Some((wanted.strip_prefix(sign)?.trim(), *words, *fits)));
-    found.unwrap_or_else(|| panic!("`{wanted}` begins with none of <, <=, =, !=, >=, >"))
+    found.unwrap_or_else(|| panic!("`{wanted}` must start with <, <=, =, !=, >= or >"))
 }
 
-/// In words: `at most 8`.
+/// Describes a condition in English, such as `at most 8`.
 pub(super) fn words(wanted: &str) -> String {
     let (limit, words, _) = read(wanted);
     format!("{words} {limit}")
 }
 
-/// Whether a value is as wanted. Numbers are compared as numbers, anything else as text.
+/// Returns whether a value satisfies a condition. Numbers are compared numerically, and all other values are compared as strings.
 pub(super) fn is_met(wanted: &str, value: &str) -> bool {
     let (limit, _, fits) = read(wanted);
     let order = match (value.parse::<u64>(), limit.parse::<u64>()) {

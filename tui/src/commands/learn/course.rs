@@ -1,4 +1,4 @@
-//! The exercises, and what the student does with them.
+//! The student's commands for starting, checking and resetting exercises.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -16,14 +16,14 @@ use super::{Which, grading};
 use crate::commands::problem::Problem;
 use crate::commands::{ExitVerdict, output};
 
-/// How many seeds are tried for a solution.
+/// The maximum number of seeds to try when searching for a solution.
 const SEEDS_MAX: u64 = 500;
 
 pub(super) struct StudentCourse {
     folder: PathBuf,
     pub(super) exercises: Vec<Exercise>,
     pub(super) progress: CourseProgress,
-    /// Why the progress cannot be read. Then it is not written either.
+    /// The error from reading the progress file, if any. An unreadable progress file is never overwritten.
     unreadable: Option<UnreadableFile>,
 }
 
@@ -35,20 +35,20 @@ impl From<UnreadableFile> for Problem {
 
 impl StudentCourse {
     pub(super) fn open(folder: &Path) -> Self {
-        // Files are named as the student would name them: `06-durable.toml`, not `./06-durable.toml`.
+        // Print paths as the student would type them: `06-durable.toml`, not `./06-durable.toml`.
         let folder = if folder == Path::new(".") { PathBuf::new() } else { folder.to_owned() };
         let (progress, unreadable) = match CourseProgress::read(&folder) {
             Ok(progress) => (progress, None),
             Err(error) => {
-                eprintln!("{}: until that file is moved away, no progress is saved", output::shown(&error.to_string()));
+                eprintln!("{}; progress will not be saved until you move or delete that file", output::shown(&error.to_string()));
                 (CourseProgress::default(), Some(error))
             }
         };
         Self { folder, exercises: Exercise::all_for(progress.salt()), progress, unreadable }
     }
 
-    /// The exercise that commands without a name are about: the one that the student has chosen. If that is passed, the next one that
-    /// is not, and after the last one the first.
+    /// Returns the default exercise for commands that do not name one. The default is the exercise that the student selected or, if
+    /// the student has passed it, the next unpassed exercise. The search wraps around at the end of the list.
     pub(super) fn upcoming(&self) -> Option<&Exercise> {
         let chosen = self.exercises.iter().position(|exercise| self.progress.chosen() == Some(exercise.id)).unwrap_or(0);
         let from_chosen = self.exercises.iter().cycle().skip(chosen).take(self.exercises.len());
@@ -60,20 +60,20 @@ impl StudentCourse {
             Some(name) if name == "shop" || name == shop::FILE => {
                 let mut pieces = self.exercises.iter().filter(|exercise| exercise.shop.is_some());
                 let last = pieces.clone().next_back();
-                pieces.find(|piece| !self.progress.is_passed(piece.id)).or(last).expect("the shop has pieces")
+                pieces.find(|piece| !self.progress.is_passed(piece.id)).or(last).expect("the course should have at least one shop exercise")
             }
             Some(name) => {
-                let missing = |help| Problem::with_help(format!("there is no exercise `{}`", output::shown(name)), help);
+                let missing = |help| Problem::with_help(format!("unknown exercise `{}`", output::shown(name)), help);
                 Exercise::find(&self.exercises, name).map_err(missing)?
             }
             None => {
-                self.upcoming().ok_or_else(|| Problem::with_help("all exercises are passed", "name one of `tribunal learn`"))?
+                self.upcoming().ok_or_else(|| Problem::with_help("you have passed all exercises", "specify an exercise by name; run `tribunal learn` to list them"))?
             }
         };
         Ok(found.clone())
     }
 
-    /// Prints the task, and writes the file for the answer.
+    /// Prints the task and creates the answer file.
     pub(super) fn begin(&mut self, exercise: &Exercise, is_chosen: bool) -> Result<ExitVerdict, Problem> {
         let file = self.start(exercise)?;
         if is_chosen && self.progress.chosen() != Some(exercise.id) {
@@ -91,13 +91,13 @@ impl StudentCourse {
         match self.progress.salt() {
             Some(salt) if exercise.may.seed => {
                 let first = first_seed(Some(salt));
-                output::line(&format!("\nYour seeds begin at {first}: look at {first}..{}, for example.", first + 30))
+                output::line(&format!("\nYour seeds start at {first}. For example, try the range {first}..{}.", first + 30))
             }
             _ => Ok(()),
         }
     }
 
-    /// Gives the student seeds of their own, from now on.
+    /// Sets and saves the salt, which gives the student a personal range of seeds.
     pub(super) fn set_salt(&mut self, salt: &str) -> Result<(), Problem> {
         if self.progress.salt() == Some(salt) {
             return Ok(());
@@ -107,17 +107,17 @@ impl StudentCourse {
         self.save()
     }
 
-    /// Writes all answers into one file.
+    /// Writes all of the student's answers to a receipt file.
     pub(super) fn receipt(&self, name: Option<&str>) -> Result<ExitVerdict, Problem> {
         let name = grading::checked_name(name.or(self.progress.salt()).unwrap_or("answers"))?;
         let receipt = Receipt::of(&self.folder, &self.exercises, &self.progress);
         let file = self.folder.join(format!("{name}{ENDING}"));
         grading::write(&file, &receipt)?;
         let answers = output::count(u64::try_from(receipt.answers.len()).unwrap_or(u64::MAX), "answer");
-        output::print(&format!("{} has {answers}. Your teacher grades them with: tribunal learn grade FOLDER", file.display()))
+        output::print(&format!("Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY", file.display()))
     }
 
-    /// Writes the file for the answer if there is none. Returns its path.
+    /// Creates the answer file if it does not exist, and returns its path.
     pub(super) fn start(&self, exercise: &Exercise) -> Result<PathBuf, Problem> {
         let file = self.folder.join(exercise.file());
         folder::start(&self.folder, exercise).map_err(|error| cannot_write(&file, &error))?;
@@ -137,7 +137,7 @@ impl StudentCourse {
         self.pass(exercise).map(|()| ExitVerdict::Met)
     }
 
-    /// How the student's shop does, as a sentence. `None`: there is none yet.
+    /// Returns a one-sentence summary of the shop's results, or `None` if the student has no shop file yet.
     pub(super) fn shop(&self) -> Option<String> {
         let file = self.folder.join(shop::FILE);
         let text = match folder::read(&file) {
@@ -147,14 +147,15 @@ impl StudentCourse {
         };
         let file = file.display().to_string();
         Some(match shop::today(&self.exercises, &file, &text) {
-            Ok(orders) => format!("On a bad day your shop has {}.", orders.sentence()),
+            Ok(orders) => format!("With two crashes, your shop has {}.", orders.sentence()),
             Err(mistake) => {
-                output::shown(&format!("Your shop is closed: {file}:{}: {}", mistake.line, mistake.message)).into_owned()
+                output::shown(&format!("Your shop file has an error: {file}:{}: {}", mistake.line, mistake.message)).into_owned()
             }
         })
     }
 
-    /// Grades the text of the student's file. Runs that no command can repeat are saved beside it.
+    /// Grades the contents of the student's file. If a failing run cannot be reproduced with a command, its trace is saved next to
+    /// the file.
     pub(super) fn graded(&self, exercise: &Exercise, file: &Path, text: &str) -> Result<Report, Problem> {
         let report = graded(exercise, file, text, first_seed(self.progress.salt()));
         if !report.as_ref().is_ok_and(Report::is_passed)
@@ -167,9 +168,10 @@ impl StudentCourse {
         Ok(report)
     }
 
-    /// The result of an answer that has passed in an earlier release, which asked something else.
+    /// Returns the passing report for an answer that passed an earlier release's version of the exercise, if there is one.
     fn passed_earlier(&self, exercise: &Exercise, file: &Path, text: &str) -> Option<Report> {
-        // Only the text that passed then: another one is an answer to today's question. The first releases kept no mark.
+        // Only the exact text that passed is eligible, because a changed file is an answer to the current exercise. The first
+        // releases did not store a hash of the text.
         let known = self.progress.answer(exercise.id);
         let is_same = known.map_or_else(|| self.progress.is_passed(exercise.id), |known| known == mark(text));
         let earlier = if is_same { exercise.earlier() } else { Vec::new() };
@@ -179,7 +181,7 @@ impl StudentCourse {
         })
     }
 
-    /// Prints a result, and notes it if the exercise is passed.
+    /// Prints the report and records the result in the student's progress.
     pub(super) fn finish(&mut self, exercise: &Exercise, report: &Report) -> Result<ExitVerdict, Problem> {
         output::line(&text::report(exercise, report))?;
         if !report.is_passed() {
@@ -190,36 +192,37 @@ impl StudentCourse {
         Ok(ExitVerdict::Met)
     }
 
-    /// Notes that an exercise is passed.
+    /// Records that the student has passed an exercise.
     fn pass(&mut self, exercise: &Exercise) -> Result<(), Problem> {
         let mark = self.mark(exercise);
         let is_other = mark.is_some_and(|mark| self.progress.set_answer(exercise.id, &mark));
         if self.progress.pass(exercise.id, &today()) || is_other { self.save() } else { Ok(()) }
     }
 
-    /// What stands for the text of the student's file.
+    /// Returns the hash of the student's answer file.
     fn mark(&self, exercise: &Exercise) -> Option<String> {
         let text = folder::read(&self.folder.join(exercise.file())).ok()?;
         Some(mark(&text))
     }
 
-    /// Grades the answers again that have passed and were changed since.
+    /// Regrades the answers that have changed since they passed.
     pub(super) fn look_again(&mut self) -> Result<(), Problem> {
         let mut is_told = false;
         for exercise in self.exercises.clone() {
             let is_passed = self.progress.is_passed(exercise.id);
-            // A slip in one piece of the shop spoils all others, and they are mended with it.
+            // All shop exercises share one file, so a single error fails all of them, and fixing the error must restore all of
+            // them.
             let is_shared = exercise.shop.is_some() && self.progress.is_missed(exercise.id);
             let known = self.progress.answer(exercise.id).filter(|_| is_passed || is_shared);
             if known.is_none() || self.mark(&exercise).as_deref().is_none_or(|mark| is_passed && known == Some(mark)) {
                 continue;
             }
             let file = self.folder.join(exercise.file());
-            // Its pieces are many runs, and all of them are about the file that has changed.
+            // Regrading the shop takes many runs, because every shop exercise depends on the changed file, so print a notice first.
             if exercise.shop.is_some() && !std::mem::replace(&mut is_told, true) {
-                eprintln!("{} has changed, so its pieces are graded again", file.display());
+                eprintln!("{} has changed; regrading the shop exercises", file.display());
             }
-            // An answer that cannot be read any more reaches no goal; without a compiler nothing is known of it.
+            // An answer that no longer parses fails. A Rust answer keeps its previous result if no compiler is available.
             let is_gradable = exercise.rust.is_none() || rust::is_available();
             let report = graded(&exercise, &file, &folder::read(&file)?, first_seed(self.progress.salt()));
             match report {
@@ -231,7 +234,7 @@ impl StudentCourse {
         Ok(())
     }
 
-    /// Notes that an answer misses a goal, which matters if it had passed.
+    /// Records that an answer failed. The progress changes only if the answer had passed before.
     fn miss(&mut self, exercise: &Exercise) -> Result<(), Problem> {
         if self.progress.miss(exercise.id, &today()) { self.save() } else { Ok(()) }
     }
@@ -249,11 +252,11 @@ impl StudentCourse {
         let left = exercise.hints.len().saturating_sub(self.progress.hints(exercise.id));
         if left > 0 && !self.progress.is_passed(exercise.id) {
             let hints = output::count(u64::try_from(left).unwrap_or(u64::MAX), "more hint");
-            output::line(&format!("Not yet: there is help left, {hints}. Print one with: tribunal learn hint {}", exercise.id))?;
+            output::line(&format!("Try the hints first ({hints} available): tribunal learn hint {}", exercise.id))?;
             return Ok(ExitVerdict::NotMet);
         }
         let sign = if exercise.rust.is_some() { "//" } else { "#" };
-        output::line(&format!("{sign} One solution of {}; any other that reaches the goals is as good.", exercise.id))?;
+        output::line(&format!("{sign} One solution to {}. Any answer that meets the goals is equally valid.", exercise.id))?;
         if let Some(piece) = &exercise.shop {
             return output::print(&piece.solution());
         }
@@ -261,21 +264,21 @@ impl StudentCourse {
         if !exercise.may.seed || first == FIRST_SEED {
             return output::print(&exercise.solution);
         }
-        // The seed in the exercise is not one of this student's.
+        // The seed in the reference solution is outside this student's range, so search for another.
         let passes = |seed: &u64| {
             let answer = StudentAnswer { seed: Some(*seed), ..StudentAnswer::default() };
             grade(exercise, &answer, first).is_ok_and(|report| report.is_passed())
         };
         match (first..first + SEEDS_MAX).find(passes) {
             Some(seed) => output::print(&format!("seed = {seed}")),
-            None => output::print(&format!("# None of your first {SEEDS_MAX} seeds is one.")),
+            None => output::print(&format!("# None of your first {SEEDS_MAX} seeds solves this exercise.")),
         }
     }
 
     pub(super) fn reset(&mut self, exercise: &Exercise, is_sure: bool) -> Result<ExitVerdict, Problem> {
         let file = self.folder.join(exercise.file());
         if !is_sure && !confirmed(exercise)? {
-            output::line("Nothing is changed.")?;
+            output::line("Nothing was changed.")?;
             return Ok(ExitVerdict::NotMet);
         }
         let backup = folder::set_aside(&self.folder, exercise).map_err(|error| cannot_write(&file, &error))?;
@@ -283,9 +286,9 @@ impl StudentCourse {
         self.progress.reset(exercise.id);
         self.save()?;
         if let Some(backup) = backup {
-            output::line(&format!("Your answer is now in {}.", backup.display()))?;
+            output::line(&format!("Your previous answer was moved to {}.", backup.display()))?;
         }
-        output::print(&format!("{} begins anew.", file.display()))
+        output::print(&format!("Reset {}.", file.display()))
     }
 
     fn save(&self) -> Result<(), Problem> {
@@ -296,42 +299,42 @@ impl StudentCourse {
     }
 }
 
-/// What stands for the text of an answer.
+/// Returns a hash of an answer's text.
 fn mark(text: &str) -> String {
     format!("{:016x}", digest(None, Some(text.as_bytes())).0)
 }
 
-/// Such as `2026-01-31`.
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the receipt has the date of the student's clock")]
+/// Returns today's date, such as `2026-01-31`.
+#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the progress file records the real date")]
 fn today() -> String {
-    // `2026-01-31T12:00:00Z`: the date is what stands before the `T`.
+    // The date is the part before the `T` in `2026-01-31T12:00:00Z`.
     let now = humantime::format_rfc3339_seconds(std::time::SystemTime::now()).to_string();
     now.split('T').next().unwrap_or_default().to_owned()
 }
 
 fn cannot_write(file: &Path, error: &std::io::Error) -> Problem {
-    Problem::new(output::shown(&format!("{} cannot be written: {error}", file.display())))
+    Problem::new(output::shown(&format!("cannot write {}: {error}", file.display())))
 }
 
-/// Asks whether to begin again.
+/// Asks the student to confirm that the exercise should be reset.
 fn confirmed(exercise: &Exercise) -> Result<bool, Problem> {
     if !std::io::stdin().is_terminal() {
         let help = format!("tribunal learn reset {} --yes", exercise.id);
-        return Err(Problem::with_help("there is no terminal to ask on, so nothing is changed", help));
+        return Err(Problem::with_help("cannot ask for confirmation without a terminal; nothing was changed", help));
     }
     let mut out = std::io::stdout().lock();
-    write!(out, "Begin {} again? Your answer is kept under another name. [y/N] ", exercise.id)?;
+    write!(out, "Reset {}? Your current answer will be kept as a backup. [y/N] ", exercise.id)?;
     out.flush()?;
     let mut reply = String::new();
     std::io::stdin().read_line(&mut reply)?;
     Ok(matches!(reply.trim().to_lowercase().as_str(), "y" | "yes"))
 }
 
-/// Grades the text of a student's file.
+/// Grades the contents of a student's file.
 pub(super) fn graded(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
     if exercise.rust.is_some() && !rust::is_available() {
-        let help = "install it from https://rustup.rs, or go on with the other exercises: they need only an editor";
-        return Err(Problem::with_help(format!("{} is in Rust, and there is no compiler `rustc` here", exercise.id), help));
+        let help = "install Rust from https://rustup.rs, or continue with the other exercises, which need only an editor";
+        return Err(Problem::with_help(format!("{} is a Rust exercise, but the compiler `rustc` was not found", exercise.id), help));
     }
     let story = exercise.scenario()?;
     let answer = StudentAnswer::read(exercise, &story, &file.display().to_string(), text)?;

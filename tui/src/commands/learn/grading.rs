@@ -1,4 +1,5 @@
-//! `tribunal learn receipt` and `tribunal learn grade`: answers for a teacher, graded again.
+//! `tribunal learn receipt` and `tribunal learn grade`: writes a student's answers to a receipt, and regrades receipts for a
+//! teacher.
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
@@ -14,18 +15,18 @@ use super::course::graded;
 use crate::commands::problem::Problem;
 use crate::commands::{ExitVerdict, output};
 
-/// Grades every receipt in a folder: a line for each student. Exit status: 1 if an answer or a receipt cannot be read, or
-/// an answer in Rust not be compiled for want of a compiler.
+/// Grades every receipt in a directory and prints one line per student. The exit status is 1 if an answer or a receipt cannot be
+/// read, or if a Rust answer cannot be graded because no compiler is available.
 pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Problem> {
-    let unreadable = |error| Problem::new(output::shown(&format!("{} cannot be read: {error}", folder.display())));
+    let unreadable = |error| Problem::new(output::shown(&format!("cannot read {}: {error}", folder.display())));
     let Receipts { found: files, left_out } = Receipts::find(folder).map_err(unreadable)?;
     if files.is_empty() {
-        let help = "a student writes one with: tribunal learn receipt NAME";
-        return Err(Problem::with_help(output::shown(&format!("{} has no file *{ENDING}", folder.display())), help));
+        let help = "students create a receipt with: tribunal learn receipt NAME";
+        return Err(Problem::with_help(output::shown(&format!("{} contains no *{ENDING} files", folder.display())), help));
     }
     if !left_out.is_empty() {
         let names: Vec<_> = left_out.iter().map(|file| file.strip_prefix(folder).unwrap_or(file).display().to_string()).collect();
-        eprintln!("left out, since these are no receipts: {}", output::in_line(&names.join(", ")));
+        eprintln!("skipped files that are not receipts: {}", output::in_line(&names.join(", ")));
     }
     if is_csv {
         let ids: Vec<_> = columns(None).iter().map(|exercise| exercise.id).collect();
@@ -33,7 +34,7 @@ pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Prob
     }
     let mut verdict = ExitVerdict::Met;
     let (has_compiler, known) = (rust::is_available(), KnownResults::default());
-    // A class is thousands of runs, so each core grades a student. They are printed in the order of their names.
+    // Grading a class takes thousands of runs, so students are graded in parallel. The results are printed in name order.
     let count = u64::try_from(files.len()).unwrap_or(u64::MAX);
     let grade_one = |index| {
         let file = usize::try_from(index).ok().and_then(|index| files.get(index));
@@ -66,46 +67,48 @@ pub(super) fn grade_all(folder: &Path, is_csv: bool) -> Result<ExitVerdict, Prob
     failed.map(|()| verdict)
 }
 
-/// The results so far. A class has many answers that differ in their reasons and comments only, and each is hundreds of runs.
+/// A cache of grading results. Many answers in a class differ only in their explanations and comments, and grading one answer can
+/// take hundreds of runs.
 #[derive(Default)]
 struct KnownResults(Mutex<BTreeMap<String, Arc<Passes>>>);
 
-/// Whether an answer passes, once one thread has found out.
+/// Whether an answer passes. The first thread that grades the answer sets the value.
 type Passes = OnceLock<Result<bool, UnreadableAnswer>>;
 
-/// An answer that has a mistake, or settings that exclude each other.
+/// The answer is invalid or has conflicting settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct UnreadableAnswer;
 
 impl KnownResults {
-    /// Whether an answer passes.
+    /// Returns whether an answer passes, using the cached result if there is one.
     fn passes(&self, exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<bool, UnreadableAnswer> {
         let story = exercise.scenario().map_err(|_| UnreadableAnswer)?;
         let answer = StudentAnswer::read(exercise, &story, "", text).map_err(|_| UnreadableAnswer)?;
-        // Comments and blank lines in a shop change nothing.
+        // Normalize a shop file, because comments and blank lines do not affect the result.
         let scenario = answer.scenario.and_then(|text| Some(format!("{:?}", toml::from_str::<toml::Table>(&text).ok()?)));
         let answer = StudentAnswer { because: None, scenario, ..answer };
-        // The goals have the numbers of the student's salt. Its seeds count only where the answer is one, or Rust.
+        // The goals already contain the numbers for the student's salt. The student's seed range matters only if the answer is a
+        // seed or Rust code.
         let seed = (exercise.may.seed || exercise.rust.is_some()).then_some(first_seed);
         let key = format!("{} {seed:?} {answer:?} {:?}", exercise.id, exercise.goals);
         let result = Arc::clone(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(key).or_default());
-        // Whoever has the same answer waits here instead of grading it as well.
+        // Other threads with the same answer wait here instead of grading it again.
         *result
             .get_or_init(|| graded(exercise, file, text, first_seed).map(|report| report.is_passed()).map_err(|_| UnreadableAnswer))
     }
 }
 
-/// A receipt with its results.
+/// A student's receipt and its grading results.
 struct Student {
     name: String,
     receipt: Receipt,
     exercises: Vec<Exercise>,
-    /// The state of each exercise, as the table has it.
+    /// The status of each exercise, as printed in the table.
     states: Vec<&'static str>,
 }
 
 impl Student {
-    /// Errors: why the receipt cannot be read.
+    /// Reads and grades a receipt. Returns an error message if the receipt cannot be read.
     fn graded(name: &str, file: &Path, has_compiler: bool, known: &KnownResults) -> Result<Self, String> {
         let receipt = Receipt::read(file)?;
         let exercises = columns(receipt.salt.as_deref());
@@ -130,7 +133,7 @@ impl Student {
         Ok(Self { name: name.to_owned(), receipt, exercises, states })
     }
 
-    /// Whether each answer could be graded.
+    /// Returns whether every answer could be graded.
     fn is_whole(&self) -> bool {
         !self.states.iter().any(|state| matches!(*state, "unreadable" | "ungraded"))
     }
@@ -138,7 +141,7 @@ impl Student {
     fn print(&self, is_csv: bool) -> Result<(), Problem> {
         let Self { name, receipt, exercises, states } = self;
         if states.contains(&"ungraded") {
-            eprintln!("{}: there is no compiler `rustc` here, so answers in Rust are not graded", output::shown(name));
+            eprintln!("{}: Rust answers were not graded because the compiler `rustc` was not found", output::shown(name));
         }
         let passed = states.iter().filter(|state| **state == "passed").count();
         let salt = receipt.salt.as_deref().unwrap_or_default();
@@ -147,7 +150,7 @@ impl Student {
         }
         let missing = exercises.iter().zip(states).filter(|(_, state)| **state != "passed").map(|(exercise, _)| exercise.id);
         let missing: Vec<_> = missing.collect();
-        let rest = if missing.is_empty() { String::new() } else { format!(", not {}", missing.join(", ")) };
+        let rest = if missing.is_empty() { String::new() } else { format!("; not passed: {}", missing.join(", ")) };
         output::line(&format!("{name}: {passed} of {} passed{rest}", exercises.len()))?;
         for (exercise, reason) in reasons(exercises, receipt) {
             output::line(&format!("  {:<20} because {reason}", exercise.id))?;
@@ -156,14 +159,14 @@ impl Student {
     }
 }
 
-/// The exercises of a student, in the order of the table.
+/// Returns a student's exercises in the order of the table's columns.
 fn columns(salt: Option<&str>) -> Vec<Exercise> {
-    // The shop comes last, so that the columns before it keep their places in a teacher's table.
+    // The shop exercises come last, so that the other columns keep their positions in teachers' existing spreadsheets.
     let (shop, others): (Vec<_>, Vec<_>) = Exercise::all_for(salt).into_iter().partition(|exercise| exercise.shop.is_some());
     [others, shop].concat()
 }
 
-/// The reasons that a student has given, in the order of the exercises.
+/// Returns the student's `because` explanations, in exercise order.
 fn reasons<'a>(exercises: &'a [Exercise], receipt: &Receipt) -> Vec<(&'a Exercise, String)> {
     let reason = |exercise: &'a Exercise| {
         let text = receipt.answers.get(exercise.id)?;
@@ -174,21 +177,21 @@ fn reasons<'a>(exercises: &'a [Exercise], receipt: &Receipt) -> Vec<(&'a Exercis
     exercises.iter().filter_map(reason).collect()
 }
 
-/// A name that can be a part of a file's name.
+/// Returns `name` if it is safe to use in a file name, or an error otherwise.
 pub(super) fn checked_name(name: &str) -> Result<&str, Problem> {
     if is_name(name) {
         return Ok(name);
     }
-    let help = "it may have letters, digits, `-`, `_` and `.`";
-    Err(Problem::with_help(format!("`{}` cannot be the name of a file", output::shown(name)), help))
+    let help = "use only letters, digits, `-`, `_` and `.`";
+    Err(Problem::with_help(format!("`{}` is not valid in a file name", output::shown(name)), help))
 }
 
-/// Writes a receipt. A file of this name that is not a receipt stays.
+/// Writes a receipt. An existing file is overwritten only if it is also a receipt.
 pub(super) fn write(file: &Path, receipt: &Receipt) -> Result<(), Problem> {
     let is_ours = matches!(folder::read(file), Err(folder::UnreadableFile::Missing(_))) || Receipt::read(file).is_ok();
     if !is_ours {
-        return Err(Problem::new(format!("{} is there, and is not a receipt: choose another name", file.display())));
+        return Err(Problem::new(format!("{} already exists and is not a receipt; choose another name", file.display())));
     }
-    let failed = |error| Problem::new(format!("{} cannot be written: {error}", file.display()));
+    let failed = |error| Problem::new(format!("cannot write {}: {error}", file.display()));
     tribunal_tui::files::replace(file, &receipt.text()).map_err(failed)
 }

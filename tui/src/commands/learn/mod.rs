@@ -1,4 +1,4 @@
-//! `tribunal learn`: the exercises of the course, graded from runs.
+//! `tribunal learn`: the course exercises, which are graded by running simulations.
 
 mod course;
 mod grading;
@@ -13,13 +13,13 @@ use super::problem::Problem;
 use super::{ExitVerdict, output};
 use course::StudentCourse;
 
-/// Take the course: exercises that are graded from runs. Without a command: the list, with your progress.
+/// Work through the course's graded exercises. Without a subcommand, list the exercises and your progress.
 #[derive(Args, Debug)]
 pub(crate) struct Learn {
-    /// The folder for your answers and your progress.
-    #[arg(long, global = true, value_name = "FOLDER", default_value = ".")]
+    /// The directory that stores your answers and your progress.
+    #[arg(long, global = true, value_name = "DIRECTORY", default_value = ".")]
     dir: PathBuf,
-    /// A word that gives you other seeds than your neighbour, such as your name. It is kept in your progress.
+    /// A word, such as your name, that gives you different seeds from other students. The salt is saved with your progress.
     #[arg(long, global = true, value_name = "NAME")]
     salt: Option<String>,
     #[command(subcommand)]
@@ -28,39 +28,40 @@ pub(crate) struct Learn {
 
 #[derive(Subcommand, Debug)]
 enum LearnAction {
-    /// Print a task, and write the file for your answer.
+    /// Print an exercise's task and create the file for your answer.
     Next(Which),
-    /// Grade an answer. Exit status: 0 passed, 1 not passed, 2 the file cannot be read.
+    /// Grade an answer. The exit status is 0 if it passes, 1 if it fails, and 2 if the file cannot be read.
     Check {
         #[command(flatten)]
         which: Which,
-        /// One JSON object instead of text.
+        /// Print one JSON object instead of text.
         #[arg(long)]
         json: bool,
     },
-    /// Grade an answer each time you save it; Enter shows the run that failed.
+    /// Grade an answer each time you save it. Press Enter to open the failing run.
     Watch(Which),
-    /// Print one more of three hints.
+    /// Print the next of an exercise's three hints.
     Hint(Which),
-    /// Print a solution, once you have passed or seen all hints.
+    /// Print a solution, after you have passed the exercise or seen all of its hints.
     Solution(Which),
-    /// Begin again. Your file is kept under another name.
+    /// Start an exercise over. Your current answer is kept as a backup.
     Reset {
         #[command(flatten)]
         which: Which,
-        /// Do not ask.
+        /// Do not ask for confirmation.
         #[arg(long)]
         yes: bool,
     },
-    /// Write all your answers into one file, for a teacher.
+    /// Write all of your answers to one file that you can submit to a teacher.
     Receipt {
-        /// The name of the file, and of you. Default: the salt.
+        /// Your name, which is also used as the file name. Defaults to the salt.
         name: Option<String>,
     },
-    /// Grade all receipts in a folder again.
+    /// Grade all receipts in a directory.
     Grade {
+        #[arg(value_name = "DIRECTORY")]
         folder: PathBuf,
-        /// Comma-separated values: a line for each student, a column for each exercise.
+        /// Print CSV, with one row per student and one column per exercise.
         #[arg(long)]
         csv: bool,
     },
@@ -68,7 +69,8 @@ enum LearnAction {
 
 #[derive(Args, Debug)]
 struct Which {
-    /// Such as 06-durable, durable, 6 for the first one of chapter 6, or shop for the next piece of your shop. Default: the next one.
+    /// The exercise, such as 06-durable, durable, 6 (the first exercise in chapter 6) or shop (the next shop exercise). Defaults to
+    /// the next exercise.
     exercise: Option<String>,
 }
 
@@ -76,8 +78,8 @@ impl Learn {
     pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
         let mut course = StudentCourse::open(&self.dir);
         if self.salt.is_some() && matches!(self.action, Some(LearnAction::Grade { .. })) {
-            let help = "the salt of each student is in the receipt, and in the output";
-            return Err(Problem::with_help("`grade` takes no `--salt`", help));
+            let help = "each student's salt is read from the receipt and included in the output";
+            return Err(Problem::with_help("`grade` does not accept `--salt`", help));
         }
         if let Some(salt) = &self.salt {
             course.set_salt(grading::checked_name(salt)?)?;
@@ -90,7 +92,7 @@ impl Learn {
             }
             Some(LearnAction::Next(which)) => {
                 if which.exercise.is_none() && course.upcoming().is_none() {
-                    return output::print("All exercises are passed.");
+                    return output::print("You have passed all exercises.");
                 }
                 let exercise = course.exercise(which)?;
                 course.begin(&exercise, which.exercise.is_some())

@@ -1,4 +1,4 @@
-//! `tribunal learn watch`: grades an answer on each save, and shows the run that failed.
+//! `tribunal learn watch`: grades an answer each time it is saved, and opens the failing run on request.
 
 use std::io::IsTerminal as _;
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::commands::problem::Problem;
 use crate::commands::watch::Watch;
 use crate::commands::{ExitVerdict, output};
 
-/// How often the file is read.
+/// The interval at which the answer file is polled for changes.
 const PAUSE: Duration = Duration::from_millis(250);
 
 pub(super) fn watch(course: &mut StudentCourse, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
@@ -27,7 +27,7 @@ pub(super) fn watch(course: &mut StudentCourse, exercise: &Exercise) -> Result<E
     let mut shown: Option<RunSpec> = None;
     loop {
         let now = Some(folder::read(&file));
-        // An editor may write a file in parts: it is graded when it has stayed the same for a moment.
+        // An editor may save a file in several writes, so grade it only after two consecutive reads return the same contents.
         if now == before && now != judged {
             output::line("\n──────────────────────────────────────────────────────────────────────────────")?;
             shown = match now.clone() {
@@ -42,28 +42,28 @@ pub(super) fn watch(course: &mut StudentCourse, exercise: &Exercise) -> Result<E
                     Ok(None)
                 }
             })?;
-            let shows = if shown.is_some() { "Enter shows the run. " } else { "" };
-            output::line(&format!("\n{shows}Save {} to grade it again; Ctrl-C ends.", file.display()))?;
+            let shows = if shown.is_some() { "Press Enter to open the run. " } else { "" };
+            output::line(&format!("\n{shows}Save {} to grade it again, or press Ctrl-C to quit.", file.display()))?;
             judged.clone_from(&now);
         }
         before = now;
         if is_entered()? {
             match &shown {
                 Some(run) => signals.left_to(|| Watch::of_run(run).execute().map(drop))?,
-                None => output::line("There is no single run to show.")?,
+                None => output::line("This result has no run to open.")?,
             }
         }
     }
 }
 
-/// Grades the text and prints the result. Returns the run to show.
+/// Grades the text, prints the result, and returns the run that the student can open.
 fn one(course: &mut StudentCourse, exercise: &Exercise, file: &std::path::Path, text: &str) -> Result<Option<RunSpec>, Problem> {
     let report = course.graded(exercise, file, text)?;
     course.finish(exercise, &report)?;
     Ok(report.run().cloned())
 }
 
-/// Waits for a moment. Returns whether Enter was pressed.
+/// Waits up to one polling interval and returns whether Enter was pressed.
 fn is_entered() -> Result<bool, Problem> {
     if !event::poll(PAUSE)? {
         return Ok(false);
@@ -71,7 +71,8 @@ fn is_entered() -> Result<bool, Problem> {
     Ok(matches!(event::read()?, Event::Key(key) if key.kind == KeyEventKind::Press && key.code == KeyCode::Enter))
 }
 
-/// Whether Ctrl-C ends the program at once. The screen handles signals itself while it is open, and leaves them without effect.
+/// Controls whether Ctrl-C exits the program immediately. The terminal UI handles signals itself while it is open, and does not
+/// restore their default behavior when it closes.
 struct Signals(Arc<AtomicBool>);
 
 impl Signals {
@@ -86,7 +87,7 @@ impl Signals {
         Ok(Self(ends))
     }
 
-    /// Leaves the signals to `screen` while it is open.
+    /// Runs `screen` and lets it handle signals until it returns.
     fn left_to<T>(&self, screen: impl FnOnce() -> T) -> T {
         self.0.store(false, Ordering::SeqCst);
         let ended = screen();

@@ -1,9 +1,10 @@
-//! Compiles a student's file with `rustc` alone: first as a part of a crate without `std`, then the harness that asks it.
+//! Compiles a student's file directly with `rustc`. The file is first built as a module of a `no_std` crate, and then the harness
+//! that calls it is built.
 //!
-//! Invariant: an answer is safe Rust in one file, without `std`. So it reaches no clock, thread, file or socket, and gives the same
-//! results each time.
+//! Invariant: an answer is a single file of safe Rust without `std`. It therefore cannot access clocks, threads, files or sockets,
+//! and its results are deterministic.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "real time limits the compiler; no run depends on it")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the compiler's timeout uses real time, which does not affect any run")]
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -21,16 +22,17 @@ use crate::learn::answer::StudentText;
 use crate::learn::exercise::{Exercise, RustTask};
 
 const HARNESS: &str = include_str!("../../../exercises/rust/harness.rs");
-/// What the harness needs of every property.
+/// The harness code that all property exercises share.
 const PROPERTY: &str = include_str!("../../../exercises/rust/property.rs");
 
-/// A small file takes a second, or several on a busy machine. A type or a constant can keep the compiler busy for ever.
+/// The time limit for compilation. A small file takes a second, or several on a busy machine, but a pathological type or constant
+/// can keep the compiler running forever.
 const TIME_MAX: Duration = Duration::from_secs(60);
 
-/// More than the first error, which is all that is shown.
+/// The maximum number of bytes of compiler output to read. Only the first error is shown, so this is plenty.
 const MESSAGES_MAX: u64 = 1 << 20;
 
-/// A compiled answer, in a folder that is removed with it.
+/// A compiled answer in a temporary directory, which is removed on drop.
 pub(super) struct Program {
     folder: PathBuf,
 }
@@ -41,7 +43,7 @@ impl Drop for Program {
     }
 }
 
-/// Whether there is a compiler.
+/// Returns whether `rustc` is available.
 #[must_use]
 pub fn is_available() -> bool {
     let version = Command::new("rustc").arg("--version").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).status();
@@ -49,12 +51,13 @@ pub fn is_available() -> bool {
 }
 
 impl Program {
-    /// Errors: the first one of the compiler, in the words of the exercise where it says what an answer may do.
+    /// Compiles the answer. Returns the first compiler error on failure, with a course-specific explanation if the answer uses a
+    /// forbidden feature.
     pub(super) fn compile(exercise: &Exercise, task: &RustTask, source: StudentText<'_>) -> Result<Self, Mistake> {
         if let Some((span, message, help)) = forbidden(source.text) {
             return Err(source.mistake(&span, message, help));
         }
-        let failed = |error: io::Error| source.mistake(&(0..0), format!("the answer cannot be compiled: {error}"), "");
+        let failed = |error: io::Error| source.mistake(&(0..0), format!("cannot compile the answer: {error}"), "");
         let program = Self::folder().map_err(failed)?;
         let write = |name: &str, text: &str| fs::write(program.folder.join(name), text).map_err(failed);
         write(&exercise.file(), source.text)?;
@@ -75,13 +78,13 @@ impl Program {
         Ok(program)
     }
 
-    /// A new folder that no one else can write to.
+    /// Creates a new temporary directory for this program's exclusive use.
     fn folder() -> io::Result<Self> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         loop {
             let number = NEXT.fetch_add(1, Ordering::Relaxed);
             let folder = std::env::temp_dir().join(format!("tribunal-answer-{}-{number}", std::process::id()));
-            // A folder of this name that is there already may be somebody else's.
+            // Never reuse an existing directory, because it may belong to another user.
             match fs::create_dir(&folder) {
                 Ok(()) => return Ok(Self { folder }),
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -90,9 +93,9 @@ impl Program {
         }
     }
 
-    /// Runs the compiler. Returns its messages if it fails.
+    /// Runs the compiler, and returns its diagnostics if compilation fails.
     fn rustc(&self, arguments: &[&str]) -> io::Result<Option<String>> {
-        // A pipe would be full at some time, and then both would wait.
+        // Write the diagnostics to a file, because a full pipe would deadlock both processes.
         let messages = self.folder.join("messages");
         let mut compiler = Command::new("rustc")
             .args(["--edition=2024", "--error-format=json", "--cap-lints=warn", "-Awarnings"])
@@ -111,7 +114,7 @@ impl Program {
             if began.elapsed() > TIME_MAX {
                 compiler.kill()?;
                 compiler.wait()?;
-                return Err(io::Error::other(format!("the compiler was not done after {} s", TIME_MAX.as_secs())));
+                return Err(io::Error::other(format!("the compiler timed out after {} s", TIME_MAX.as_secs())));
             }
             std::thread::sleep(Duration::from_millis(5));
         };
@@ -132,23 +135,23 @@ impl Program {
     }
 }
 
-/// The first error of the compiler as a mistake with its place in the student's file.
+/// Converts the first compiler error into an error with a location in the student's file.
 fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, messages: &str) -> Mistake {
     let errors = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let errors: Vec<Value> = errors.filter(|message| text_of(message, "level") == "error").collect();
     let in_file = |error: &&Value| spans(error).any(|span| text_of(span, "file_name") == exercise.file());
     let Some(error) = errors.iter().find(in_file) else {
-        // The harness calls the function as the starter has it.
+        // The error is in the harness, which calls the function with the starter's signature.
         let is_about_call = errors.iter().any(|error| text_of(&error["code"], "code").starts_with('E'));
         let message = errors.first().map_or(messages.trim(), |error| text_of(error, "message"));
         return if is_about_call {
-            let help = format!("as in the starter: {}", task.signature(exercise));
-            source.mistake(&(0..0), format!("`{}` must be there, with its parameters and its result", task.function), help)
+            let help = format!("use the signature from the starter file: {}", task.signature(exercise));
+            source.mistake(&(0..0), format!("your file must define `{}` with its original parameters and return type", task.function), help)
         } else {
             source.mistake(
                 &(0..0),
-                format!("the answer cannot be compiled: {message}"),
-                "exercises in Rust need `rustc` and a linker",
+                format!("cannot compile the answer: {message}"),
+                "the Rust exercises require `rustc` and a linker",
             )
         };
     };
@@ -162,11 +165,11 @@ fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, mess
     if message.contains("`std`") || label.contains("`std`") {
         help = vec![NO_STD];
     }
-    source.mistake(&(at("byte_start")..at("byte_end")), format!("this does not compile: {message}"), help.join("\n"))
+    source.mistake(&(at("byte_start")..at("byte_end")), format!("compilation failed: {message}"), help.join("\n"))
 }
 
-pub(super) const NO_STD: &str = "an answer has no `std`, and so no clock, thread or file: with the same input it must give the same \
-                                 result each time. Collections are in `kafka`, all else in `core`";
+pub(super) const NO_STD: &str = "an answer must be deterministic, so it cannot use `std`, clocks, threads or files. Import collections from \
+ `kafka` and everything else from `core`";
 
 fn spans(message: &Value) -> impl Iterator<Item = &Value> {
     message["spans"].as_array().into_iter().flatten()

@@ -1,4 +1,4 @@
-//! What a property is asked about: the events of a run in simple types.
+//! Converts the events of a run into the simplified histories that a student's property receives.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,12 +7,12 @@ use tribunal::event::{Acks, ClientFact, Event, Fact, GroupFact, GroupId, LogFact
 use tribunal::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
 use tribunal::trace::Trace;
 
-/// What happened to one partition, or what one group did with it.
+/// The events of one partition, or of one consumer group on one partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct History {
     /// The partition's name.
     pub(super) of: String,
-    /// Each event with the words of the question, of which the last one is an offset.
+    /// Each event's step, its encoded tokens, and the offset that forms its last token.
     events: Vec<(Step, String, Offset)>,
 }
 
@@ -21,13 +21,13 @@ impl History {
         self.events.len()
     }
 
-    /// The question for the student's property, about the first `length` events.
+    /// Encodes the first `length` events as input for the student's property.
     pub(super) fn question(&self, length: usize) -> String {
         let events = self.events.iter().take(length).map(|(_, words, offset)| format!(" {words} {}", offset.0));
         format!("{}{}", length.min(self.len()), events.collect::<String>())
     }
 
-    /// The last of the first `length` events, after the last one before it that is about `offset`.
+    /// Returns the step of the last of the first `length` events, preceded by the most recent earlier step that involves `offset`.
     pub(super) fn steps_to(&self, length: usize, offset: Offset) -> Vec<Step> {
         let mut before = self.events.iter().take(length).rev();
         let last = before.next().map(|(step, ..)| *step);
@@ -36,23 +36,23 @@ impl History {
     }
 }
 
-/// One history: that of a partition, or of what one group or application did with it.
+/// Identifies a history by its partition and, optionally, a consumer group or an application.
 type Key = (TopicPartition, Option<Arc<String>>);
-/// An event in the words of the harness, without its offset.
+/// An event's tokens in the harness encoding, and its offset.
 type Word = (String, Offset);
 
-/// What earlier events told.
+/// State that is accumulated from earlier events.
 #[derive(Default)]
 struct KnownHistory {
     /// The group of each consumer.
     groups: BTreeMap<ProcessId, GroupId>,
-    /// Each record that an application has sent, with its number.
+    /// The sending application and the numeric ID of each record that has been sent.
     sent: BTreeMap<(TopicPartition, Digest), (Arc<String>, usize)>,
 }
 
-/// The histories that a property of this name judges. Internal topics are left out.
+/// Returns the histories that the property named `function` is evaluated on. Internal topics are excluded.
 ///
-/// Panics: there is no such property.
+/// Panics if no property has that name.
 pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
     let names = trace.names();
     let is_internal =
@@ -64,7 +64,7 @@ pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
             "all_kept" => of_log(event),
             "none_skipped" => of_group(event, &mut known),
             "stored_once" | "in_order" => of_application(event, &mut known, |process| names.process(process).into_owned()),
-            _ => panic!("there is no history for `{function}`"),
+            _ => panic!("no history is defined for the property `{function}`"),
         };
         let Some((key, words)) = found.filter(|((partition, _), _)| !is_internal(*partition)) else { continue };
         let of = names.partition(key.0);
@@ -74,7 +74,7 @@ pub(super) fn histories(function: &str, trace: &Trace) -> Vec<History> {
     histories.into_values().collect()
 }
 
-/// As `LogEvent` in the harness.
+/// Encodes an event as the harness's `LogEvent`.
 fn of_log(event: &Event) -> Option<(Key, Vec<Word>)> {
     let (partition, words, offsets) = match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => (partition, "0".to_owned(), batch.base..=batch.last),
@@ -92,7 +92,7 @@ fn of_log(event: &Event) -> Option<(Key, Vec<Word>)> {
     Some(((*partition, None), each.collect()))
 }
 
-/// As `GroupEvent` in the harness.
+/// Encodes an event as the harness's `GroupEvent`.
 fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(Key, Vec<Word>)> {
     let of_member = |partition: &TopicPartition, word: &str, offset: &Offset| {
         let group = known.groups.get(&event.process)?;
@@ -112,14 +112,14 @@ fn of_group(event: &Event, known: &mut KnownHistory) -> Option<(Key, Vec<Word>)>
     }
 }
 
-/// As `SendEvent` in the harness. A record of several applications counts for the first one.
+/// Encodes an event as the harness's `SendEvent`. If several applications send the same record, it is attributed to the first.
 fn of_application(event: &Event, known: &mut KnownHistory, name: impl Fn(ProcessId) -> String) -> Option<(Key, Vec<Word>)> {
     match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
             let next = known.sent.len();
             let new = || (Arc::new(name(event.process)), next);
             let (application, number) = known.sent.entry((*partition, record.digest)).or_insert_with(new);
-            // It has no offset yet, and the harness does not look at this one.
+            // The record has no offset yet, so use a placeholder that the harness ignores.
             Some(((*partition, Some(Arc::clone(application))), vec![(format!("0 {number}"), Offset(u64::MAX))]))
         }
         Fact::Log(LogFact::RecordsAppended { partition, batch }) => {

@@ -1,21 +1,19 @@
-//! The exercises in Rust: a student writes one function of Kafka, or a property that every run must have.
+//! The Rust exercises, in which a student implements either one of Kafka's functions or a property that every run must satisfy.
 //!
-//! A **function** is compared with Kafka's own in small situations, and then it runs in the simulated cluster in the place of Kafka's,
-//! where the checks judge it. A **property** judges the histories of runs: it must hold where the cluster follows its rules, and notice
-//! each run with an old rule that breaks them.
+//! A **function** is first compared with the built-in function on small inputs. It then replaces the built-in function in a
+//! simulated cluster, where the checks evaluate its effect. A **property** is evaluated on the histories of runs. It must accept
+//! runs of a correct cluster and detect the violation in each run that reproduces an old Kafka bug.
 //!
 //! | file | content |
 //! |---|---|
-//! | `source` | the starter, the solution and the types, made of the library's source |
-//! | `words` | what an answer must not have |
-//! | `compiler` | from the student's file to a program |
-//! | `process` | that program, its questions and its limits |
-//! | `plugged` | the student's function in the cluster |
-//! | `history` | the events of a run, as a property gets them |
+//! | `source` | generates the starter, the solution and the types from the library's source |
+//! | `words` | finds forbidden keywords in an answer |
+//! | `compiler` | compiles the student's file into a program |
+//! | `process` | runs that program and enforces its limits |
+//! | `plugged` | connects the student's function to the cluster |
+//! | `history` | converts a run's events into a property's input |
 //!
-//! Invariant: what an answer does, it does in a process of its own. The grader goes on, whatever that is.
-//!
-//! Called by: [`grade`](fn@super::grade).
+//! Invariant: a student's code always runs in a separate process, so the grader survives any failure in that code.
 
 mod compiler;
 mod history;
@@ -40,16 +38,16 @@ use source::Function;
 
 pub use compiler::is_available;
 
-/// More lines of what an answer has printed are not shown.
+/// The maximum number of lines of an answer's printed output that are shown.
 const PRINTED_MAX: usize = 8;
 
 impl RustTask {
-    /// Kafka's own function, if there is one.
+    /// Returns the built-in function, or `None` if the task is a property.
     fn own(&self) -> Option<Function> {
         self.source.as_ref().map(|file| Function::of_library(file, &self.function))
     }
 
-    /// Fills in what is made of the library's source.
+    /// Generates the exercise's starter and solution from the library's source.
     pub(super) fn complete(&self, exercise: &mut Exercise) {
         if let Some(own) = self.own() {
             exercise.starter = own.starter();
@@ -57,20 +55,20 @@ impl RustTask {
         }
     }
 
-    /// The function's first line.
+    /// Returns the function's signature.
     fn signature(&self, exercise: &Exercise) -> String {
         let of_starter = || exercise.starter.lines().find(|line| line.starts_with("pub fn")).unwrap_or_default().to_owned();
         self.own().map_or_else(of_starter, |own| own.signature().to_owned())
     }
 }
 
-/// Judges an answer in Rust.
+/// Grades a Rust answer.
 ///
-/// Errors: it does not compile.
+/// Returns an error if the answer does not compile.
 pub(super) fn grade(exercise: &Exercise, task: &RustTask, answer: &StudentAnswer, first_seed: u64) -> Result<Report, Mistake> {
     let source = StudentText { file: &answer.file, text: &answer.code };
     let program = Program::compile(exercise, task, source)?;
-    let cannot_run = |error| source.mistake(&(0..0), format!("the answer cannot be started: {error}"), "");
+    let cannot_run = |error| source.mistake(&(0..0), format!("cannot start the compiled answer: {error}"), "");
     let process = AnswerProcess::start(program).map_err(cannot_run)?;
     if task.source.is_some() {
         of_function(exercise, task, answer, first_seed, process)
@@ -87,9 +85,9 @@ fn of_function(
     mut process: AnswerProcess,
 ) -> Result<Report, Mistake> {
     let reached = |text: String| Judged { text, miss: None, reached_by: None };
-    let mut own = reached(format!("`{}` is yours, and asks Kafka's own for nothing.", task.function));
-    let mut same = reached("In small situations it answers as Kafka's own does.".to_owned());
-    // A function that cannot answer is not tried in a cluster: then every other goal is missed for the same reason.
+    let mut own = reached(format!("Your `{}` does not call the built-in function.", task.function));
+    let mut same = reached("Your function matches the built-in function on small inputs.".to_owned());
+    // If the function cannot return a result, skip the cluster runs and fail all remaining goals for the same reason.
     let not_tried = |own: Judged, same: Judged, miss: &Miss| {
         let rest = exercise.goals.iter().map(|goal| reached(goal.text.clone()));
         let missed = std::iter::once(same).chain(rest).map(|goal| Judged { miss: Some(miss.clone()), ..goal });
@@ -103,8 +101,8 @@ fn of_function(
     match reply.word.as_str() {
         "kafka" => {
             let miss = Miss {
-                found: format!("It is not solved yet: Kafka's own `{}` answers, and not yours.", task.function),
-                why: "The starter calls it, so that everything works until you write your own.".to_owned(),
+                found: format!("Your function still calls the built-in `{}`.", task.function),
+                why: "The starter calls the built-in function as a placeholder. Replace that call with your own code.".to_owned(),
                 ..Miss::default()
             };
             own.miss = Some(miss.clone());
@@ -112,13 +110,13 @@ fn of_function(
         }
         "wrong" => {
             same.miss = Some(Miss {
-                found: format!("{}.\nYour answer: {}\nKafka's: {}", field(0), field(1), field(2)),
+                found: format!("{}.\nYour result: {}\nExpected: {}", field(0), field(1), field(2)),
                 why: task.rule.clone(),
                 notes: printed(&reply.printed),
                 ..Miss::default()
             });
         }
-        _ => same.text = format!("In {} small situations it answers as Kafka's own does.", field(0)),
+        _ => same.text = format!("Your function matches the built-in function on {} small inputs.", field(0)),
     }
     let functions = plugged::functions(&task.function);
     let run = || exercise.goals.iter().map(|goal| judge(exercise, goal, answer, first_seed, Some(functions))).collect();
@@ -136,7 +134,7 @@ impl From<&ProcessFailure> for Miss {
     }
 }
 
-/// What an answer has printed, as notes.
+/// Formats an answer's printed output as notes.
 fn printed(text: &str) -> Vec<String> {
     let lines = text.lines().take(PRINTED_MAX).map(|line| format!("your code printed: {line}"));
     let more = text.lines().count().saturating_sub(PRINTED_MAX);
@@ -158,7 +156,7 @@ fn of_property(
         let (mut miss, mut is_judged) = (None, false);
         for seed in seeds {
             let outcome = Trial::of(&scenario).with_account().run(seed);
-            // With this seed the run is no example of what the goal is about.
+            // Skip this seed, because its run does not show the behavior that the goal tests.
             if found(goal, &scenario, &outcome).is_some() {
                 continue;
             }
@@ -169,13 +167,13 @@ fn of_property(
                 break;
             }
         }
-        assert!(is_judged || goal.violated.is_empty(), "{}: no run breaks the rule of the goal `{}`", exercise.id, goal.text);
+        assert!(is_judged || goal.violated.is_empty(), "{}: no run violates the check for the goal `{}`", exercise.id, goal.text);
         goals.push(Judged { text: goal.text.clone(), miss, reached_by: None });
     }
     Ok(Report { goals, ..Report::default() })
 }
 
-/// Compares what the student's property says of a run with what the check says.
+/// Compares the result of the student's property with the result of the built-in check for one run.
 fn ask_property(
     exercise: &Exercise,
     task: &RustTask,
@@ -204,10 +202,10 @@ fn ask_property(
     let violated = goal.violated.iter().find_map(|name| outcome.check(name)).filter(|check| check.status == Status::Violated);
     let (found, steps): (String, Vec<Step>) = match (violated, broken) {
         (Some(check), None) => {
-            (format!("Your property finds nothing wrong in this run. But {}.", check.detail), steps::of_violation(trace, check))
+            (format!("Your property reported no violation in this run, but the built-in check failed: {}.", check.detail), steps::of_violation(trace, check))
         }
         (None, Some((history, length, offset))) => {
-            let found = format!("Your property is broken at offset {} of {}, in a run that keeps the rule.", offset.0, history.of);
+            let found = format!("Your property reported a violation at offset {} of {}, but this run has no violation.", offset.0, history.of);
             (found, history.steps_to(length, offset))
         }
         (Some(_), Some(_)) | (None, None) => return None,
@@ -224,7 +222,8 @@ fn ask_property(
     })
 }
 
-/// How many events a property needs to be broken, and the offset that it names then. `None`: all of them do not break it.
+/// Finds the shortest prefix of the history that violates the property. Returns the prefix's length and the offset that the
+/// property reports, or `None` if the property accepts the whole history.
 fn first_broken(
     count: usize,
     ask: &mut impl FnMut(usize) -> Result<Option<Offset>, ProcessFailure>,

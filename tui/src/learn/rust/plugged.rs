@@ -1,7 +1,7 @@
-//! A student's function in the running cluster, instead of Kafka's.
+//! Runs a student's function in the simulated cluster in place of the built-in function.
 //!
-//! The cluster takes plain function pointers, so that it stays a value that can be copied. The process to ask is therefore found through
-//! the thread, and a run with a student's function stays on one thread.
+//! The cluster stores plain function pointers so that it remains cloneable. The student's process is therefore kept in a
+//! thread-local variable, and a run that uses a student's function must stay on one thread.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -27,13 +27,13 @@ thread_local! {
 
 struct Plugged {
     process: AnswerProcess,
-    /// After it, Kafka's own function answers, so that the run can end.
+    /// The first failure of the student's function. After a failure, the built-in function is used so that the run can finish.
     failure: Option<ProcessFailure>,
 }
 
-/// Kafka's functions, with the student's in the place of the one that is named.
+/// Returns the built-in functions, with the function `name` replaced by the student's version.
 ///
-/// Panics: nothing can take a function of this name.
+/// Panics if `name` is not a replaceable function.
 pub(super) fn functions(name: &str) -> Functions {
     let mut functions = Functions::default();
     match name {
@@ -41,20 +41,20 @@ pub(super) fn functions(name: &str) -> Functions {
         "end_offset_for" => functions.replicas.end_offset_for = end_offset,
         "why_dropped" => functions.replicas.why_dropped = dropped,
         "assign" => functions.assign = assign,
-        _ => panic!("no function `{name}` can be replaced"),
+        _ => panic!("`{name}` is not a replaceable function"),
     }
     functions
 }
 
-/// Lets the process answer while `run` runs. Returns its failure, too, if there was one.
+/// Calls `run` with `process` handling the calls to the student's function. Also returns the process's failure, if there was one.
 pub(super) fn with<T>(process: AnswerProcess, run: impl FnOnce() -> T) -> (T, Option<ProcessFailure>) {
     ANSWER.set(Some(Plugged { process, failure: None }));
     let result = run();
-    let plugged = ANSWER.take().expect("it was put there, and only this function takes it");
+    let plugged = ANSWER.take().expect("the process was stored above, and only this function removes it");
     (result, plugged.failure)
 }
 
-/// Asks the student's function. `None`: it has failed, now or before.
+/// Calls the student's function. Returns `None` if this call or an earlier call failed.
 fn ask(question: &str) -> Option<Vec<String>> {
     ANSWER.with_borrow_mut(|plugged| {
         let plugged = plugged.as_mut().filter(|plugged| plugged.failure.is_none())?;
@@ -79,7 +79,7 @@ fn optional(offset: Option<Offset>) -> String {
 fn hex(bytes: Option<&[u8]>) -> String {
     let Some(bytes) = bytes else { return "-".to_owned() };
     bytes.iter().fold("x".to_owned(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("a text can always grow");
+        write!(text, "{byte:02x}").expect("writing to a `String` cannot fail");
         text
     })
 }

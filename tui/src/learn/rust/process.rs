@@ -1,9 +1,9 @@
-//! The process that runs an answer, and its limits.
+//! Runs a compiled answer in a child process and enforces its limits.
 
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "real time limits a student's program; no run depends on it"
+    reason = "the timeout for a student's program uses real time, which does not affect any run"
 )]
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
@@ -15,34 +15,34 @@ use tribunal::trace::keys::is_plain;
 
 use super::compiler::Program;
 
-/// For all questions together, which take a second at most on a slow machine. The process itself ends an answer that takes longer than
-/// 2 s for one.
+/// The total time limit for all calls, which normally take at most a second even on a slow machine. The child process separately
+/// enforces a limit of 2 s per call.
 const TIME_MAX: Duration = Duration::from_secs(60);
 
-/// An answer that can be asked. The process ends with it.
+/// A child process that runs a student's answer. The process is killed on drop.
 pub(super) struct AnswerProcess {
     child: Child,
     questions: ChildStdin,
     replies: Receiver<String>,
-    /// How long it may still take.
+    /// The remaining time budget.
     time_left: Duration,
-    /// It is removed after the process has ended.
+    /// The compiled program, which is deleted after the process has exited.
     _program: Program,
 }
 
-/// What the process replied.
+/// A response from the child process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ProcessReply {
     pub(super) word: String,
     pub(super) fields: Vec<String>,
-    /// What the answer has printed.
+    /// The output that the student's code printed.
     pub(super) printed: String,
 }
 
-/// An answer that did not answer.
+/// A call to the student's function that did not return a result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ProcessFailure {
-    /// What it did: a whole sentence.
+    /// A complete sentence that describes the failure.
     pub(super) found: String,
     pub(super) why: &'static str,
     pub(super) printed: String,
@@ -61,14 +61,14 @@ impl AnswerProcess {
             .current_dir(program.path())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            // Only the system writes there: that a function calls itself without end.
+            // Only the runtime writes to standard error, to report a stack overflow.
             .stderr(Stdio::null())
             .spawn()?;
-        let missing = || io::Error::other("the process has no pipes");
+        let missing = || io::Error::other("cannot open the pipes to the child process");
         let questions = child.stdin.take().ok_or_else(missing)?;
         let output = child.stdout.take().ok_or_else(missing)?;
         let (sender, replies) = channel();
-        // A thread, because reading from a pipe has no time limit.
+        // Read on a separate thread, because a pipe read has no timeout.
         std::thread::spawn(move || {
             for line in BufReader::new(output).lines().map_while(Result::ok) {
                 if sender.send(line).is_err() {
@@ -79,10 +79,11 @@ impl AnswerProcess {
         Ok(Self { child, questions, replies, time_left: TIME_MAX, _program: program })
     }
 
-    /// Asks a question, which is one line. Errors: the answer did something else than answer. Then nothing else can be asked.
+    /// Sends a one-line request and returns the response. Returns an error if the student's function fails, after which the process
+    /// accepts no more requests.
     pub(super) fn ask(&mut self, question: &str) -> Result<ProcessReply, ProcessFailure> {
         let asked_at = Instant::now();
-        // If the process has ended, so have its replies.
+        // Ignore write errors. If the process has exited, the receive below detects it.
         let _ = self.questions.write_all(format!("{question}\n").as_bytes()).and_then(|()| self.questions.flush());
         let reply = self.replies.recv_timeout(self.time_left);
         self.time_left = self.time_left.saturating_sub(asked_at.elapsed());
@@ -112,15 +113,15 @@ impl ProcessFailure {
     fn panic(location: &str, message: &str, question: &str, printed: String) -> Self {
         Self {
             found: format!("Your function panicked at {location}: {message}{}", situation(question)),
-            why: "In a broker a panic ends the process, and all its partitions lose a replica.",
+            why: "In a real broker, a panic would end the process, and each of its partitions would lose a replica.",
             printed,
         }
     }
 
     fn memory(question: &str, printed: String) -> Self {
         Self {
-            found: format!("Your function has asked for more than 256 MB of memory{}", situation(question)),
-            why: "Something grows without end: look at the loop that adds to a collection.",
+            found: format!("Your function tried to allocate more than 256 MB of memory{}", situation(question)),
+            why: "A collection probably grows without bound. Check the loop that adds to it.",
             printed,
         }
     }
@@ -128,30 +129,30 @@ impl ProcessFailure {
     fn slow(question: &str, printed: String) -> Self {
         Self {
             found: format!("Your function did not return within 2 s{}", situation(question)),
-            why: "A loop does not end: look at what changes in each round.",
+            why: "Your function probably has an infinite loop. Check what changes in each iteration.",
             printed,
         }
     }
 
     fn slow_in_all() -> Self {
         Self {
-            found: format!("Your function took more than {} s for all its answers.", TIME_MAX.as_secs()),
-            why: "A broker calls it for nearly every request, so it must take microseconds.",
+            found: format!("The calls to your function took more than {} s in total.", TIME_MAX.as_secs()),
+            why: "A broker calls this function for almost every request, so it must return within microseconds.",
             printed: String::new(),
         }
     }
 
     fn ended() -> Self {
         Self {
-            found: "Your function ended its process without an answer.".to_owned(),
-            why: "That happens when a function calls itself without end, and the stack is full.",
+            found: "Your function crashed its process without returning a result.".to_owned(),
+            why: "The usual cause is infinite recursion, which overflows the stack.",
             printed: String::new(),
         }
     }
 }
 
 fn situation(question: &str) -> String {
-    if question.is_empty() { ".".to_owned() } else { format!(". It was asked this: {question}.") }
+    if question.is_empty() { ".".to_owned() } else { format!(". Input: {question}.") }
 }
 
 fn unescaped(text: &str) -> String {
@@ -160,7 +161,7 @@ fn unescaped(text: &str) -> String {
     while let Some(letter) = letters.next() {
         plain.push(match letter {
             '\\' if letters.next() == Some('n') => '\n',
-            // A terminal takes some letters for commands.
+            // Replace control characters, which a terminal would interpret as commands.
             letter if is_plain(letter) || letter == '\u{1f}' => letter,
             _ => '?',
         });

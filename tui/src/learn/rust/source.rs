@@ -1,13 +1,13 @@
-//! Text that is made of the library's source: what a student begins with, the solution, and the crate in which answers are compiled.
+//! Generates the starter, the solution and the `kafka` support crate from the library's source code.
 
 use tribunal::book::SOURCES;
 
 use crate::panes::put::wrapped;
 
-/// The crate without Kafka's own functions.
+/// The source of the support crate, without the built-in functions.
 const PRELUDE: &str = include_str!("../../../exercises/rust/kafka.rs");
 
-/// The functions that students write, with their files.
+/// The library file and the name of each function that students implement.
 const EXERCISES: &[(&str, &str)] = &[
     ("replica/leader.rs", "lowest_end"),
     ("log/epochs.rs", "end_offset_for"),
@@ -15,30 +15,31 @@ const EXERCISES: &[(&str, &str)] = &[
     ("client/assignor/round_robin.rs", "assign"),
 ];
 
-/// The width of a line in the student's file.
+/// The maximum line width in the student's file.
 const WIDTH: usize = 80;
 
-/// A function as it stands in the library.
+/// A function that was extracted from the library's source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Function {
-    /// The lines of its doc comment, without `///`.
+    /// The lines of the function's doc comment, without the `///` prefix.
     doc: Vec<String>,
-    /// Up to the `{`, on one line.
+    /// The function's signature up to the opening brace, on one line.
     signature: String,
     /// The lines between the braces.
     body: String,
 }
 
 impl Function {
-    /// Cuts a function out of the library.
+    /// Extracts a function from the library's source.
     ///
-    /// Panics: it is not there. A test reads every exercise.
+    /// Panics if the function does not exist. A test loads every exercise to catch this.
     pub(super) fn of_library(file: &str, name: &str) -> Self {
         let found = SOURCES.iter().find(|(path, _)| *path == file).and_then(|(_, source)| Self::cut(source, name));
-        found.unwrap_or_else(|| panic!("there is no function `{name}` in {file}, or the file is not in `SOURCES`"))
+        found.unwrap_or_else(|| panic!("cannot find the function `{name}` in {file}, or the file is not listed in `SOURCES`"))
     }
 
-    /// Relies on the layout of rustfmt: a function ends with the first `}` that stands as far left as its `fn`.
+    /// Extracts a function by relying on rustfmt's layout: the function ends at the first `}` with the same indentation as its
+    /// `fn`.
     fn cut(source: &str, name: &str) -> Option<Self> {
         let lines: Vec<&str> = source.lines().collect();
         let begins = |line: &&str| line.contains(&format!("fn {name}(")) && !line.trim_start().starts_with("//");
@@ -55,7 +56,7 @@ impl Function {
             before.iter().rev().take_while(is_head).filter_map(|line| line.trim_start().strip_prefix("///")).collect();
         doc.reverse();
         let signature = signature.iter().map(|line| line.trim()).collect::<Vec<_>>().join(" ");
-        // Its visibility in the library does not matter here.
+        // Drop the visibility that the function has in the library.
         let (_, signature) = signature.split_once("fn ")?;
         Some(Self {
             doc: doc.into_iter().map(|line| line.strip_prefix(' ').unwrap_or(line).to_owned()).collect(),
@@ -64,16 +65,16 @@ impl Function {
         })
     }
 
-    /// `lowest_end(leader_end: Offset, …) -> Offset`
+    /// Returns the signature, such as `pub fn lowest_end(leader_end: Offset, …) -> Offset`.
     pub(super) fn signature(&self) -> &str {
         &self.signature
     }
 
-    /// The parameters, each with its type.
+    /// Returns the parameters with their types.
     fn parameters(&self) -> Vec<&str> {
         let (_, rest) = self.signature.split_once('(').unwrap_or_default();
         let (list, _) = rest.rsplit_once(") ->").unwrap_or((rest, ""));
-        // A comma within a type, such as in `BTreeMap<String, u32>`, separates no parameters.
+        // A comma inside a type, as in `BTreeMap<String, u32>`, does not separate parameters.
         let mut depth = 0_i32;
         let separates = |letter: char| {
             depth += i32::from(matches!(letter, '<' | '(' | '[')) - i32::from(matches!(letter, '>' | ')' | ']'));
@@ -82,7 +83,7 @@ impl Function {
         list.split(separates).map(str::trim).filter(|parameter| !parameter.is_empty()).collect()
     }
 
-    /// The text with another body, in lines that fit.
+    /// Formats the function with a different body, and wraps its doc comment and signature to the line width.
     fn with_body(&self, body: &str) -> String {
         let width = i32::try_from(WIDTH - "/// ".len()).unwrap_or(i32::MAX);
         let paragraphs = self.doc.join("\n").replace("\n\n", "\u{1f}").replace('\n', " ");
@@ -100,27 +101,28 @@ impl Function {
         format!("{doc}{head} {{\n{body}}}\n")
     }
 
-    /// What a student begins with: Kafka's own function answers until there is another one.
+    /// Returns the starter file, whose function body calls the built-in function.
     pub(super) fn starter(&self) -> String {
         let name = self.signature.trim_start_matches("pub fn ").split('(').next().unwrap_or_default();
         let names = self.parameters().into_iter().filter_map(|parameter| parameter.split(':').next());
         let call = format!("kafka::{name}({})", names.collect::<Vec<_>>().join(", "));
-        let body = format!("    // Kafka's own function answers here. Write yours instead.\n    {call}\n");
+        let body = format!("    // Replace this call to the built-in function with your own code.\n    {call}\n");
         format!("use kafka::*;\n\n{}", self.with_body(&body))
     }
 
-    /// The function of the library.
+    /// Returns the solution file, which contains the library's implementation.
     pub(super) fn solution(&self) -> String {
         format!("use kafka::*;\n\n{}", self.with_body(&self.body))
     }
 }
 
-/// The crate `kafka`: types, and Kafka's own functions, which note that they were called. `module` is the student's file.
+/// Returns the source of the `kafka` crate, which contains the types and the built-in functions. Each built-in function records
+/// that it was called. `module` is the path of the student's file.
 pub(super) fn library(module: &str) -> String {
     let mut text = PRELUDE.to_owned();
     for (file, name) in EXERCISES {
         let Function { signature, body, .. } = Function::of_library(file, name);
-        text += &format!("/// Kafka's own function.\n{signature} {{\n    ASKED_KAFKA.store(true, Relaxed);\n{body}}}\n\n");
+        text += &format!("/// The built-in function.\n{signature} {{\n    ASKED_KAFKA.store(true, Relaxed);\n{body}}}\n\n");
     }
     let assignor = |name| Function::of_library("client/assignor/mod.rs", name);
     let helper = |Function { signature, body, .. }: Function| format!("{signature} {{\n{body}}}\n\n");

@@ -1,37 +1,37 @@
-//! Finds what an answer must not have, before it is compiled.
+//! Scans an answer for forbidden keywords and macros before it is compiled.
 
 use std::ops::Range;
 
 use super::compiler::NO_STD;
 
-/// Words that would lead out of the subset, with the reason.
+/// The keywords and macro names that could escape the allowed subset of Rust, each with an explanation.
 const FORBIDDEN: &[(&str, &str)] = &[
-    ("unsafe", "an answer is safe Rust"),
+    ("unsafe", "an answer must use only safe Rust"),
     ("extern", NO_STD),
-    // Another module is another file.
-    ("mod", "an answer is one file"),
-    ("include", "an answer is one file"),
-    ("include_str", "an answer is one file"),
-    ("include_bytes", "an answer is one file"),
+    // A module declaration can load another file.
+    ("mod", "an answer must be a single file"),
+    ("include", "an answer must be a single file"),
+    ("include_str", "an answer must be a single file"),
+    ("include_bytes", "an answer must be a single file"),
     ("env", NO_STD),
     ("option_env", NO_STD),
-    ("asm", "an answer is safe Rust"),
-    ("global_asm", "an answer is safe Rust"),
+    ("asm", "an answer must use only safe Rust"),
+    ("global_asm", "an answer must use only safe Rust"),
 ];
 
-/// The first word that an answer must not have: its place, what is wrong, and why.
+/// Returns the span, the error message and the explanation for the first forbidden word in `text`.
 pub(super) fn forbidden(text: &str) -> Option<(Range<usize>, String, &'static str)> {
     let mut found = None;
     each_word(text, &mut |range, word| {
         let why = FORBIDDEN.iter().find(|(known, _)| *known == word).map(|(_, why)| *why);
         if let (None, Some(why)) = (&found, why) {
-            found = Some((range, format!("an answer cannot have `{word}`"), why));
+            found = Some((range, format!("an answer cannot use `{word}`"), why));
         }
     });
     found
 }
 
-/// Passes every word outside of comments and texts.
+/// Calls `take` for every word outside comments and string literals.
 fn each_word(text: &str, take: &mut impl FnMut(Range<usize>, &str)) {
     let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
     let mut at = 0;
@@ -46,7 +46,7 @@ fn each_word(text: &str, take: &mut impl FnMut(Range<usize>, &str)) {
         } else if let Some(length) = raw_text(rest) {
             length
         } else if first == '\'' {
-            // A letter such as '"', or a lifetime.
+            // This is either a character literal, such as '"', or a lifetime.
             let mut letters = rest.chars().skip(1);
             let (next, after) = (letters.next(), letters.next());
             if next == Some('\\') || after == Some('\'') { quoted(rest, '\'') } else { 1 }
@@ -61,7 +61,7 @@ fn each_word(text: &str, take: &mut impl FnMut(Range<usize>, &str)) {
     }
 }
 
-/// The length of a comment that may have others in it.
+/// Returns the length of a block comment, including any nested comments.
 fn comment(text: &str) -> usize {
     let (mut depth, mut at) = (0_u32, 0);
     while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
@@ -81,7 +81,7 @@ fn comment(text: &str) -> usize {
     text.len()
 }
 
-/// The length of a text in quotes, in which `\` keeps a quote from ending it.
+/// Returns the length of a quoted literal, in which `\` escapes the next character.
 fn quoted(text: &str, quote: char) -> usize {
     let mut is_escaped = false;
     for (at, letter) in text.char_indices().skip(1) {
@@ -95,7 +95,7 @@ fn quoted(text: &str, quote: char) -> usize {
     text.len()
 }
 
-/// The length of a text such as `r#"…"#`. `None`: it is something else.
+/// Returns the length of a raw string literal such as `r#"…"#`, or `None` if `text` does not start with one.
 fn raw_text(text: &str) -> Option<usize> {
     let start = ["r", "br", "cr"].iter().find_map(|prefix| text.strip_prefix(prefix))?;
     let signs = start.chars().take_while(|letter| *letter == '#').count();

@@ -1,8 +1,8 @@
 //! Reads the student's `shop.toml`.
 //!
-//! The topics in it are the student's, and how clients are configured, commit and begin to read. The day is not: how many orders come, how
-//! long one takes to pack, and when somebody starts are those of the exercise, and faults in the file do not count. Otherwise a shop
-//! without customers would have no trouble.
+//! The student controls the topics and each client's configuration, commit mode and starting position. The exercise controls the
+//! workload: the order rate, the processing times and the clients' start times. Faults in the student's file are ignored. Without
+//! these restrictions, a student could pass by removing all the orders.
 
 use toml::{Table, Value};
 use tribunal::scenario::{Mistake, Scenario};
@@ -12,36 +12,37 @@ use super::{Orders, ShopPiece, joined};
 use crate::learn::answer::StudentText;
 use crate::learn::exercise::Exercise;
 
-/// The lists of a scenario that the shop has, and by which key their entries are told apart.
+/// The scenario lists that the shop uses, each with the key that identifies its entries and the name of an entry.
 const LISTS: [(&str, &str, &str); 3] =
     [("topics", "name", "topic"), ("producers", "id", "producer"), ("consumers", "id", "consumer")];
 
-/// What happens on an ordinary bad day: a broker and a packer crash.
+/// The faults for the shop's summary run, in which a broker and a consumer crash.
 const BAD_DAY: [&str; 2] =
     [r#"at = "5s", crash = "leader(orders-0)", restart-after = "1s""#, r#"at = "7s", crash = "packer-1", restart-after = "1s""#];
 
-/// The scenario that is graded for a piece: what the student decides, in the day of the exercise.
+/// Builds the scenario for grading a shop exercise by combining the student's choices with the exercise's workload.
 ///
-/// Errors: the first mistake in the file, or something that the shop must have and has not.
+/// Returns an error if the file is invalid or lacks a required topic or client.
 pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Result<String, Mistake> {
     compose(&exercise.starter, file, text, true)
 }
 
-/// What becomes of the orders of a bad day, with all that the shop has so far.
+/// Runs the student's current shop with two crashes and returns the outcomes of the orders.
 ///
-/// Errors: the first mistake in the file.
+/// Returns an error if the file is invalid.
 pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, Mistake> {
     let last = exercises.iter().rfind(|exercise| exercise.shop.is_some()).map_or("", |exercise| &exercise.starter);
     let mut scenario = Scenario::read(&compose(last, file, text, false)?, file)?;
     for fault in BAD_DAY {
-        // Nobody can crash who is not there yet.
+        // Skip a fault whose target has not been added to the shop yet.
         scenario = scenario.with_fault(fault).unwrap_or(scenario);
     }
     let outcome = Trial::of(&scenario).run(scenario.seed);
     Ok(outcome.trace.as_ref().map(Orders::of).unwrap_or_default())
 }
 
-/// The file with the parts of this piece, and of those before it, of which it has nothing yet. `None`: it has them all, or is not TOML.
+/// Appends the sections from this and earlier exercises that are entirely missing from the file. Returns `None` if no section is
+/// missing or the file is not valid TOML.
 #[must_use]
 pub fn grown(text: &str, piece: &ShopPiece) -> Option<String> {
     let own: Table = text.parse().ok()?;
@@ -53,9 +54,10 @@ pub fn grown(text: &str, piece: &ShopPiece) -> Option<String> {
     (!missing.is_empty()).then(|| missing.into_iter().fold(text.to_owned(), |file, part| joined(&file, part)))
 }
 
-/// `day`: the file of the exercise. `is_whole`: whether all that it has must be in the student's, too.
+/// Merges the student's choices into `day`, which is the exercise's own scenario. If `is_whole` is set, every topic and client in
+/// `day` must also be in the student's file.
 fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, Mistake> {
-    // The reader of scenarios names the place of a mistake.
+    // Run the scenario parser first, because its errors include a location.
     Scenario::read(text, file)?;
     let source = StudentText { file, text };
     let parsed = |text: &str| text.parse::<Table>().map_err(|error| source.mistake(&(0..0), error.message(), ""));
@@ -64,13 +66,13 @@ fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, 
         let mut chosen = Vec::new();
         for given in entries(&scenario, list) {
             match named(&own, list, key, given.get(key)) {
-                // A topic is the student's altogether.
+                // The student controls the entire topic definition.
                 Some(entry) if list == "topics" => chosen.push(Value::Table(entry.clone())),
                 Some(entry) => chosen.push(Value::Table(client(given, entry))),
                 None if is_whole => {
                     let name = given.get(key).and_then(Value::as_str).unwrap_or_default();
-                    let help = "`tribunal learn reset` begins anew, and keeps your file under another name";
-                    return Err(source.mistake(&(0..0), format!("the shop has no {what} `{name}` any more"), help));
+                    let help = "run `tribunal learn reset` to start over; your current file is kept as a backup";
+                    return Err(source.mistake(&(0..0), format!("the {what} `{name}` is missing from your shop file"), help));
                 }
                 None => {}
             }
@@ -80,7 +82,7 @@ fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, 
     Ok(scenario.to_string())
 }
 
-/// A client of the day with what the student decides about it.
+/// Returns the exercise's client definition with the student's choices applied.
 fn client(given: &Table, own: &Table) -> Table {
     let mut client = given.clone();
     take(&mut client, own, &["config", "from"]);
@@ -93,7 +95,7 @@ fn client(given: &Table, own: &Table) -> Table {
     client
 }
 
-/// Replaces these keys by those of the student, who may have removed them.
+/// Copies `keys` from the student's table, and removes any of these keys that the student has deleted.
 fn take(table: &mut Table, own: &Table, keys: &[&str]) {
     for key in keys {
         match own.get(*key) {

@@ -1,11 +1,12 @@
-//! The student's own shop: one scenario, `shop.toml`, that grows with the chapters.
+//! The student's shop, which is a single scenario file (`shop.toml`) that grows from chapter to chapter.
 //!
-//! Each piece is an exercise in `exercises/shop`. It adds something to the file, or finds a fault in what is there, and its goals are
-//! about the whole file. The student may begin with any piece: then the file has what the pieces before would have left.
+//! Each exercise in `exercises/shop` either adds a section to the file or exposes a flaw in the existing configuration, and its
+//! goals apply to the whole file. A student can start with any shop exercise. The starter file then contains the solutions to all
+//! earlier shop exercises.
 //!
-//! [`file`] reads the student's file, and [`orders`] tells what became of the orders in a run.
+//! [`file`] reads the student's file, and [`orders`] determines the outcome of each order in a run.
 //!
-//! Invariant: the solution of each piece reaches the goals of all pieces before it. What was built stays.
+//! Invariant: the solution to each shop exercise also meets the goals of all earlier shop exercises.
 
 mod file;
 mod orders;
@@ -18,31 +19,31 @@ pub(super) use file::read;
 pub use file::{grown, today};
 pub use orders::Orders;
 
-/// The name of the student's file.
+/// The name of the student's shop file.
 pub const FILE: &str = "shop.toml";
 
-/// Between an old and a new text in the solution of a piece.
+/// The separator between the old text and the new text in a shop exercise's solution.
 const BECOMES: &str = " => ";
 
-/// What makes an exercise a piece of the shop.
+/// The fields that are specific to a shop exercise.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case", default)]
 pub struct ShopPiece {
-    /// What the file gets when the piece begins. The first piece has the whole file.
+    /// The section that is appended to the shop file when the exercise starts. For the first exercise, this is the whole file.
     pub adds: String,
-    /// What this piece and those before it add, in their order.
+    /// The sections that this exercise and all earlier exercises add, in order.
     #[serde(skip)]
     pub parts: Vec<String>,
-    /// The solution as its file has it: a line for each change, `OLD => NEW`.
+    /// The solution as written in the exercise file, with one `OLD => NEW` line per change.
     #[serde(skip)]
     pub changes: String,
 }
 
-/// Completes the pieces: each one begins with the file that the solution of the one before has made.
+/// Generates the starters and solutions of the shop exercises. Each exercise starts from the previous exercise's solution.
 pub(super) fn pieces(exercises: impl Iterator<Item = Exercise>) -> Vec<Exercise> {
     let (mut file, mut parts) = (String::new(), Vec::new());
     let complete = |mut exercise: Exercise| {
-        let mut piece = exercise.shop.take().unwrap_or_else(|| panic!("{} has no table [shop]", exercise.id));
+        let mut piece = exercise.shop.take().unwrap_or_else(|| panic!("{} has no [shop] table", exercise.id));
         if !piece.adds.is_empty() {
             file = joined(&file, &piece.adds);
             parts.push(piece.adds.clone());
@@ -61,37 +62,37 @@ pub(super) fn pieces(exercises: impl Iterator<Item = Exercise>) -> Vec<Exercise>
     exercises.map(complete).collect()
 }
 
-/// A file with a part below it.
+/// Returns `file` with `part` appended.
 fn joined(file: &str, part: &str) -> String {
     let above = if file.is_empty() { String::new() } else { format!("{}\n\n", file.trim_end()) };
     format!("{above}{}\n", part.trim())
 }
 
-/// The file with these changes, each of them a line `OLD => NEW`.
+/// Applies `changes`, which has one `OLD => NEW` line per change, to `file`.
 ///
-/// Panics: an old text is not there exactly once. They come from an exercise, and a test reads them all.
+/// Panics unless each old text occurs exactly once. The changes come from the built-in exercises, and a test loads all of them.
 fn changed(id: &str, file: &str, changes: &str) -> String {
     let change = |file: String, line: &str| {
         let (old, new) = sides(line);
-        assert_eq!(file.matches(&old).count(), 1, "{id}: `{old}` must be in the file once:\n{file}");
+        assert_eq!(file.matches(&old).count(), 1, "{id}: `{old}` must occur exactly once in the file:\n{file}");
         file.replace(&old, &new)
     };
     changes.trim_start().lines().fold(file.to_owned(), change)
 }
 
-/// The old and the new text of a change. In both `\\n` is the end of a line.
+/// Splits a change into its old text and its new text, and converts each `\n` escape into a newline.
 fn sides(change: &str) -> (String, String) {
-    let (old, new) = change.split_once(BECOMES).unwrap_or_else(|| panic!("`{change}` has no `{BECOMES}`"));
+    let (old, new) = change.split_once(BECOMES).unwrap_or_else(|| panic!("`{change}` does not contain `{BECOMES}`"));
     (old.replace("\\n", "\n"), new.replace("\\n", "\n"))
 }
 
 impl ShopPiece {
-    /// The solution for a reader: what to write, and instead of what.
+    /// Formats the solution as a list of replacements for the student to make.
     #[must_use]
     pub fn solution(&self) -> String {
         let change = |line: &str| {
             let (old, new) = sides(line);
-            format!("# Instead of\n{old}\n# write\n{new}\n")
+            format!("# Replace\n{old}\n# with\n{new}\n")
         };
         self.changes.lines().map(change).collect()
     }

@@ -1,4 +1,4 @@
-//! What became of the orders of a shop's day.
+//! Determines the outcome of each order in a run of the shop.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,44 +7,45 @@ use tribunal::ids::{Digest, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Trace;
 
-/// An order that is packed later than this is late.
+/// The maximum time between placing and packing an order before the order counts as late.
 const LATE: Duration = Duration::from_secs(3);
 
-/// Who works in the shop: the producer that takes the orders, and consumers. There are several packers.
+/// The name of the producer that takes the orders. The following constants name the consumers, and `packer` is a prefix for several
+/// consumers.
 const TILL: &str = "till";
 const CLERK: &str = "clerk";
 const PACKER: &str = "packer";
 const POST: &str = "post";
 
-/// What can happen to an order that should not: its name in a goal, and what happened.
+/// The ways in which an order can fail, each with its key in a goal and its description.
 const MISHAPS: [(&str, &str); 7] = [
-    ("refused", "were refused at the till"),
-    ("uncounted", "were accepted, and the clerk did not count them"),
-    ("lost", "were accepted and never packed"),
+    ("refused", "were rejected at the till"),
+    ("uncounted", "were accepted but not counted by the clerk"),
+    ("lost", "were accepted but never packed"),
     ("doubled", "were packed more than once"),
     ("late", "were packed more than 3 s late"),
-    ("unbilled", "were accepted, and the post got no invoice for them"),
-    ("billed-twice", "had two invoices in the post"),
+    ("unbilled", "were accepted but never invoiced"),
+    ("billed-twice", "were invoiced more than once"),
 ];
 
-/// The orders of a run. An order is what the application at the till sent once, however often it was stored.
+/// The orders in a run. Each send by the `till` application counts as one order, even if the record was stored more than once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Orders {
     pub taken: u64,
     mishaps: BTreeMap<&'static str, Mishaps>,
-    /// The names of those who work in the shop.
+    /// The names of the processes in the run.
     staff: BTreeSet<String>,
 }
 
-/// The orders to which the same happened.
+/// The orders that failed in the same way.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Mishaps {
     pub count: u64,
-    /// The steps of the first one that matter, at most two.
+    /// Up to two steps that show the first such failure.
     pub steps: Vec<Step>,
 }
 
-/// What happened to one order.
+/// The history of one order.
 struct ShopOrder {
     taken: (Instant, Step),
     acknowledged: Option<Step>,
@@ -57,9 +58,10 @@ impl Orders {
     pub fn of(trace: &Trace) -> Self {
         let names = trace.names();
         let is = |event: &Event, name| names.process(event.process).starts_with(name);
-        // By the digest of key and value, which the till never repeats.
+        // Orders are keyed by the digest of their key and value, which is unique for each order.
         let mut orders: BTreeMap<Digest, ShopOrder> = BTreeMap::new();
-        // An invoice names the order, so two of one order have one digest. What the post reads again is one invoice.
+        // An invoice identifies its order, so duplicate invoices have the same digest. Rereading the same offset does not count as
+        // a second invoice.
         let mut invoices: BTreeMap<Digest, BTreeMap<_, Step>> = BTreeMap::new();
         for event in &trace.events {
             let Fact::Client(fact) = &event.fact else { continue };
@@ -126,7 +128,7 @@ impl Orders {
     fn note(&mut self, name: &'static str, steps: &[Step]) {
         let mishaps = self.mishaps.entry(name).or_default();
         mishaps.count += 1;
-        // Orders are sorted by their digest, and the earliest one is the one to look at.
+        // Orders are visited in digest order, so compare steps to keep the earliest failure.
         if mishaps.steps.is_empty() || steps < mishaps.steps.as_slice() {
             mishaps.steps = steps.to_vec();
         }
@@ -136,21 +138,21 @@ impl Orders {
         self.staff.iter().any(|name| name.starts_with(who))
     }
 
-    /// What can happen to orders, each with its name, to how many it did, and what it was.
+    /// Returns each kind of order failure with its key, its occurrences and its description.
     pub(in crate::learn) fn mishaps(&self) -> impl Iterator<Item = (&'static str, Mishaps, &'static str)> + '_ {
         MISHAPS.iter().map(|(name, what)| (*name, self.mishaps.get(name).cloned().unwrap_or_default(), *what))
     }
 
-    /// One line for the list of exercises, about what the shop has so far.
+    /// Returns a one-line summary for the exercise list, covering only the parts that the shop has so far.
     #[must_use]
     pub fn sentence(&self) -> String {
         let count = |name: &str| self.mishaps.get(name).map_or(0, |mishaps| mishaps.count);
-        let mut text = format!("{} orders, {} refused", self.taken, count("refused"));
+        let mut text = format!("{} orders, {} rejected", self.taken, count("refused"));
         if self.has(PACKER) {
             text += &format!(", {} lost, {} packed twice, {} late", count("lost"), count("doubled"), count("late"));
         }
         if self.has(POST) {
-            text += &format!(", {} billed twice", count("billed-twice"));
+            text += &format!(", {} invoiced twice", count("billed-twice"));
         }
         text
     }
