@@ -1,12 +1,12 @@
-//! Named randomness: every nondeterministic decision of a run is a *choice*, identified by kind and subject.
+//! Named randomness: every nondeterministic decision in a run is a *choice*, identified by its kind and subject.
 //!
-//! The answer is drawn from ChaCha8, keyed by the seed, on the stream that (kind, subject) names, at the block that
-//! says how often this very choice came up before. So a new fault or a new event does not reshuffle unrelated luck, and
-//! the only state is one counter per (kind, subject).
+//! Values come from ChaCha8, keyed by the seed. The kind and subject select the stream, and the number of earlier occurrences of
+//! the same choice selects the block. A new fault or event therefore does not change unrelated random values, and the only state is
+//! one counter per (kind, subject) pair.
 //!
-//! Invariant: the answer depends on nothing but (seed, kind, subject, nth, odds) and the pins.
+//! Invariant: the value of a choice depends only on (seed, kind, subject, nth, odds) and on the pinned choices.
 //!
-//! Called by: [`crate::context::Context::choose`] for machines, the world for its own decisions.
+//! State machines make choices through [`crate::context::Context::choose`].
 
 use crate::sorted::{SortedMap, SortedSet};
 use std::sync::Arc;
@@ -19,16 +19,16 @@ use crate::ids::ProcessId;
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])+ $number:literal $kind:ident = $name:literal),* $(,)?) => {
-        /// What is being decided. The numbers are fixed for ever: they name the streams of luck.
+        /// The kind of decision that a choice makes. The numbers identify the random streams and must never change.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u16)]
         pub enum ChoiceKind { $($(#[doc = $doc])+ $kind = $number),* }
 
         impl ChoiceKind {
-            /// Every kind, in the order of their numbers.
+            /// All choice kinds, in numeric order.
             pub const ALL: &[Self] = &[$(Self::$kind),*];
 
-            /// The word for it in `--choose` and `[[choices]]`.
+            /// Returns the name used in `--choose` and `[[choices]]`.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self { $(Self::$kind => $name),* }
@@ -38,98 +38,102 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// How long a message is on its way, in µs.
+    /// The network latency of a message, in µs.
     1 Latency = "latency",
-    /// Whether a message is lost, and its direction of the connection silenced with it.
+    /// Whether a message is lost. A lost message also blocks later traffic in the same direction on its connection.
     2 Loss = "loss",
     /// Whether a request is delivered a second time, on another connection.
     3 Duplicate = "duplicate",
-    /// How much longer than usual a message takes, in µs.
+    /// The extra delay added to a message, in µs.
     4 Delay = "delay",
-    /// Which of two queue entries of one instant and class comes first.
+    /// The order of two queue entries that have the same time and class.
     5 Tie = "tie",
-    /// Whether the peers of a dead process see a reset (1) or silence (0).
+    /// Whether the peers of a crashed process see a connection reset (1) or nothing at all (0).
     6 Reset = "reset",
-    /// How many of the unsynced bytes of a file survive a power failure.
+    /// The number of unsynced bytes in a file that survive a power failure.
     7 SurvivingBytes = "surviving-bytes",
     /// Whether an unsynced directory entry survives a power failure.
     8 SurvivingEntry = "surviving-entry",
-    /// How long a disk call takes, in µs.
+    /// The latency of a disk operation, in µs.
     9 DiskLatency = "disk-latency",
-    /// How long a client or broker waits before it tries again, in µs.
+    /// The time that a client or broker waits before retrying, in µs.
     10 Backoff = "backoff",
-    /// When a random fault strikes, whom, and how long.
+    /// The time at which a random fault is injected.
     11 FaultTime = "fault-time",
-    /// Which process a random fault strikes.
+    /// The process that a random fault targets.
     12 FaultTarget = "fault-target",
-    /// What kind of random fault strikes.
+    /// The kind of random fault to inject.
     13 FaultKind = "fault-kind",
-    /// How long or how strong a random fault is.
+    /// The duration or severity of a random fault.
     14 FaultSpan = "fault-span",
-    /// Which effect of a turn is the last before a crash.
+    /// The last effect that a process completes before it crashes partway through handling an input.
     15 CrashPoint = "crash-point",
-    /// What the generated load sends next: its key.
+    /// The key of the next record in a generated workload.
     16 WorkloadKey = "workload-key",
-    /// When the generated load sends next, in µs.
+    /// The send time of the next record in a generated workload, in µs.
     17 WorkloadTime = "workload-time",
-    /// Which partition a keyless record sticks to next.
+    /// The next partition that the sticky partitioner uses for records without a key.
     18 StickyPartition = "sticky-partition",
-    /// Which bootstrap broker a client asks first.
+    /// The bootstrap broker that a client contacts first.
     19 Bootstrap = "bootstrap",
-    /// Where the controller begins to place a topic's replicas.
+    /// The broker at which the controller starts placing a topic's replicas.
     20 Placement = "placement",
-    /// Election time-outs and other jitter of the metadata quorum, in µs.
+    /// Election timeouts and other jitter in the metadata quorum, in µs.
     21 QuorumJitter = "quorum-jitter",
-    /// What a process's clock shows at first: its offset and drift.
+    /// The initial offset and drift of a process's clock.
     22 Clock = "clock",
-    /// Which sector of a file's surviving unsynced bytes was not written all the same when the power failed.
+    /// The sector that a power failure leaves unwritten among the surviving unsynced bytes of a file.
     23 TornSector = "torn-sector",
-    /// The word from which a disk fault takes its luck: which bit rots, where a write lands, how much of one is there.
+    /// The random value that determines the details of a disk fault: which bit flips, where a write lands, or how much of a write
+    /// completes.
     24 DiskFault = "disk-fault",
-    /// Whether what the generated load sends next is a tombstone: from 1 to 1,000, and the small ones are.
+    /// Whether the next record in a generated workload is a tombstone. The value ranges from 1 to 1,000, and low values produce
+    /// tombstones.
     25 WorkloadTombstone = "workload-tombstone",
-    /// How far the CreateTime of what the generated load sends next lies from the present, in µs above the least.
+    /// The CreateTime skew of the next record in a generated workload, in µs above the minimum skew.
     26 WorkloadTimestamp = "workload-timestamp",
 }
 
-/// Whom a choice is about: small, stable numbers. Unused places are 0.
+/// The subject of a choice, encoded as small, stable numbers. Unused fields are 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject {
-    /// Usually the process that acts or sends.
+    /// The acting process, which is usually the sender.
     pub who: u32,
-    /// Usually its peer.
+    /// The peer of the acting process, in most cases.
     pub whom: u32,
-    /// What distinguishes it from others: an API, a partition, a fault's place in the file.
+    /// A value that distinguishes otherwise identical subjects, such as an API key, a partition or a fault's index in the scenario
+    /// file.
     pub what: u64,
 }
 
 impl Subject {
-    /// One process.
+    /// Returns the subject for a single process.
     #[must_use]
     pub fn of(process: ProcessId) -> Self {
         Self { who: Self::number(process), ..Self::default() }
     }
 
-    /// A link from one process to another, for one thing (an API's number, say).
+    /// Returns the subject for a link from one process to another, qualified by `what` (for example, an API key).
     #[must_use]
     pub fn link(from: ProcessId, to: ProcessId, what: u64) -> Self {
         Self { who: Self::number(from), whom: Self::number(to), what }
     }
 
-    /// A message on its way: its API's number and whether it is a response tell it from other traffic on the link.
+    /// Returns the subject for a message in flight. The API key and the response flag distinguish the message from other traffic on
+    /// the link.
     #[must_use]
     #[inline]
     pub fn message(from: ProcessId, to: ProcessId, api: u8, is_response: bool) -> Self {
         Self::link(from, to, u64::from(api) * 2 + u64::from(is_response))
     }
 
-    /// The same subject, about `what`.
+    /// Returns a copy of this subject with `what` replaced.
     #[must_use]
     pub fn about(self, what: u64) -> Self {
         Self { what, ..self }
     }
 
-    /// A process as a stable number.
+    /// Encodes a process id as a stable number.
     #[must_use]
     pub fn number(process: ProcessId) -> u32 {
         match process {
@@ -141,65 +145,66 @@ impl Subject {
     }
 }
 
-/// The range of a choice and its quiet answer.
+/// The distribution of a choice, including its *quiet* value: the value used when randomness is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Odds {
-    /// Any number in `low..=high`, all equally likely; `quiet` when there is no luck.
+    /// A uniformly distributed number in `low..=high`, or `quiet` when randomness is disabled.
     Range {
-        /// The least answer.
+        /// The minimum value.
         low: u64,
-        /// The greatest answer.
+        /// The maximum value.
         high: u64,
-        /// The answer without luck.
+        /// The value used when randomness is disabled.
         quiet: u64,
     },
-    /// 1 with `ppm` in a million, else 0; without luck 0, unless it is certain.
+    /// Yields 1 with a probability of `ppm` parts per million, and 0 otherwise. When randomness is disabled, the value is 0 unless
+    /// the probability is 100%.
     Chance {
-        /// Parts per million.
+        /// The probability in parts per million.
         ppm: u32,
     },
 }
 
-/// What happens with so many parts per million needs no luck.
+/// A probability of 100%, in parts per million.
 const CERTAIN_PPM: u32 = 1_000_000;
 
-/// Where the answers come from.
+/// The source of randomness for choices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Luck {
-    /// From the seed.
+    /// Values are derived from the seed.
     Seeded,
-    /// Nowhere: every unpinned choice is answered quietly (`luck = "none"`).
+    /// Randomness is disabled, and every unpinned choice takes its quiet value (`randomness = "none"`).
     None,
 }
 
-/// One pinned answer: the `nth` time (from 0) this choice comes up, it is `answer`.
+/// A pinned choice, which fixes the value of the `nth` occurrence (counting from 0) to `answer`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Pin {
-    /// What is decided.
+    /// The kind of choice.
     pub kind: ChoiceKind,
-    /// About whom.
+    /// The subject of the choice.
     pub subject: Subject,
-    /// The how-manieth time, from 0.
+    /// The zero-based index of the occurrence.
     pub nth: u32,
-    /// What it is to be; held within the odds when it comes up.
+    /// The pinned value, which is clamped to the choice's range when it is used.
     pub answer: u64,
 }
 
-/// How often each choice of one acting process came up, by [`counter_key`].
+/// The occurrence counters for the choices of one process, indexed by [`counter_key`].
 type Counters = SortedMap<u128, Counter>;
 
-/// Kind and subject of a choice of one acting process in one number, which is compared faster than its parts.
+/// Packs the kind and subject of one process's choice into a single integer, which is faster to compare than the separate fields.
 fn counter_key(kind: ChoiceKind, subject: Subject) -> u128 {
     u128::from(kind as u16) << 96 | u128::from(subject.whom) << 64 | u128::from(subject.what)
 }
 
-/// How often a choice came up, and luck for the next times: the generator makes as much at once.
+/// The occurrence count of a choice, plus cached random values. The generator produces four values at a time.
 #[derive(Clone, Copy, Debug, Default)]
 struct Counter {
     next: u32,
-    /// The luck of four times, of which the first is a multiple of four.
+    /// The random values for four consecutive occurrences, starting at a multiple of four.
     ahead: [u64; 4],
-    /// Which four, from 1; 0 before the first draw.
+    /// The one-based index of the cached group of four, or 0 if nothing is cached.
     four: u32,
 }
 
@@ -209,11 +214,11 @@ impl Counter {
         if self.four != four {
             (self.ahead, self.four) = (draw_four(key, kind, subject, nth - nth % 4), four);
         }
-        self.ahead.get(nth as usize % 4).copied().expect("a remainder of four is a place among four")
+        self.ahead.get(nth as usize % 4).copied().expect("an index modulo 4 is within an array of 4")
     }
 }
 
-/// The luck of one run: seed, counters and pins.
+/// The random state of one run: the seed, the occurrence counters and the pinned choices.
 #[derive(Clone, Debug)]
 pub struct Choices {
     key: [u8; 32],
@@ -221,12 +226,12 @@ pub struct Choices {
     counters: SortedMap<u32, Arc<Counters>>,
     pins: Arc<SortedMap<(ChoiceKind, Subject, u32), u64>>,
     met: SortedSet<(ChoiceKind, Subject, u32)>,
-    /// The choices with another answer than the quiet one, if somebody wants to know.
+    /// The choices whose value differed from the quiet value, if recording is enabled.
     noted: Option<Vec<Pin>>,
 }
 
 impl Choices {
-    /// The luck of `seed`, with some answers pinned.
+    /// Creates the random state for `seed` with the given pinned choices.
     #[must_use]
     pub fn new(seed: u64, luck: Luck, pins: &[Pin]) -> Self {
         let mut key = [0; 32];
@@ -235,24 +240,24 @@ impl Choices {
         Self { key, luck, counters: SortedMap::new(), pins: Arc::new(pins), met: SortedSet::new(), noted: None }
     }
 
-    /// From now on luck is that of another seed. Pins stay.
+    /// Switches to a different seed for all later choices. Pinned choices are unaffected.
     pub fn change_luck(&mut self, seed: u64) {
         self.key[..8].copy_from_slice(&seed.to_le_bytes());
         self.luck = Luck::Seeded;
         for shelf in self.counters.values_mut() {
-            // What was drawn ahead is of the former seed.
+            // Discard the cached values, which came from the old seed.
             Arc::make_mut(shelf).values_mut().for_each(|counter| counter.four = 0);
         }
     }
 
-    /// Answers a choice and counts that it came up.
+    /// Returns the value of a named random choice and increments its occurrence count.
     pub fn choose(&mut self, kind: ChoiceKind, subject: Subject, odds: Odds) -> u64 {
         self.choose_counted(kind, subject, odds).0
     }
 
-    /// The same, with the number of earlier choices of this kind and subject.
+    /// Like [`Self::choose`], but also returns the number of earlier choices with this kind and subject.
     pub fn choose_counted(&mut self, kind: ChoiceKind, subject: Subject, odds: Odds) -> (u64, u32) {
-        // Shared per acting process, so that a clone of a world copies pointers only.
+        // Each process's counters are behind an `Arc`, so cloning the simulation copies only pointers.
         let shelf = Arc::make_mut(self.counters.entry(subject.who).or_default());
         let counter = shelf.entry(counter_key(kind, subject)).or_default();
         let nth = counter.next;
@@ -273,8 +278,10 @@ impl Choices {
         (answer, nth)
     }
 
-    /// Answers a choice that is counted under another kind: a message's loss, copy and delay have the number that its
-    /// latency has, so that `#17` of a link is the same message in each of its choices.
+    /// Returns the value of the `nth` occurrence of a choice without incrementing its counter.
+    ///
+    /// The loss, duplication and delay of a message reuse the occurrence number of its latency, so `#17` on a link refers to the
+    /// same message in all of these choices.
     #[inline]
     pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, odds: Odds) -> u64 {
         let answer = match (self.pinned(kind, subject, nth), self.luck) {
@@ -286,12 +293,12 @@ impl Choices {
         answer
     }
 
-    /// From now on the choices with another answer than the quiet one are noted, see [`Choices::noted`].
+    /// Starts recording every choice whose value differs from its quiet value. See [`Choices::noted`].
     pub fn note_all(&mut self) {
         self.noted = Some(Vec::new());
     }
 
-    /// What was noted: a run without luck and with these pins is the same.
+    /// Returns the recorded choices. Pinning them reproduces the run with randomness disabled.
     #[must_use]
     pub fn noted(&self) -> &[Pin] {
         self.noted.as_deref().unwrap_or_default()
@@ -305,7 +312,7 @@ impl Choices {
         }
     }
 
-    /// The pinned answer to a choice, where only a pin can ask for something out of the ordinary.
+    /// Returns the pinned value of a choice, if any. Use this for unusual behavior that only a pin can trigger.
     #[inline]
     pub fn pinned(&mut self, kind: ChoiceKind, subject: Subject, nth: u32) -> Option<u64> {
         if self.pins.is_empty() {
@@ -316,7 +323,7 @@ impl Choices {
         Some(answer)
     }
 
-    /// The pins that never came up.
+    /// Returns the pinned choices that never occurred.
     #[must_use]
     pub fn unmet_pins(&self) -> Vec<Pin> {
         let unmet = self.pins.iter().filter(|(choice, _)| !self.met.contains(choice));
@@ -324,7 +331,8 @@ impl Choices {
     }
 }
 
-/// The luck of a choice for the `nth` time and the three after it: one block of a stream of its own for each.
+/// Generates the random values for occurrence `nth` of a choice and the next three. Each occurrence uses one block of the choice's
+/// stream.
 fn draw_four(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u64; 4] {
     let mut name = [0; 18];
     name[..2].copy_from_slice(&(kind as u16).to_le_bytes());
@@ -341,7 +349,7 @@ fn draw_four(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u6
 }
 
 impl Odds {
-    /// One of `count` equally likely places, from 0; the first when quiet.
+    /// Returns a uniform distribution over `0..count` whose quiet value is 0.
     #[must_use]
     pub fn one_of(count: usize) -> Self {
         Self::Range { low: 0, high: (count as u64).saturating_sub(1), quiet: 0 }
@@ -354,7 +362,7 @@ impl Odds {
         }
     }
 
-    /// The nearest answer that these odds allow.
+    /// Clamps `answer` to the range of this distribution.
     fn nearest_allowed(self, answer: u64) -> u64 {
         match self {
             Self::Range { low, high, .. } => answer.clamp(low, high),
@@ -362,7 +370,7 @@ impl Odds {
         }
     }
 
-    /// Certain answers (a range of one, a chance of nothing) draw no luck.
+    /// Samples the distribution. `draw` is not called for a single-value range or a probability of zero.
     fn answer(self, draw: impl FnOnce() -> u64) -> u64 {
         match self {
             Self::Range { low, high, .. } if low >= high => low,
@@ -376,7 +384,7 @@ impl Odds {
     }
 }
 
-/// Maps a uniform word to `0..bound` without a division.
+/// Maps a uniformly distributed `u64` to `0..bound` without using division.
 fn multiply_high(word: u64, bound: u64) -> u64 {
     let product = u128::from(word) * u128::from(bound);
     u64::try_from(product >> 64).expect("the high half of a 128-bit product has 64 bits")

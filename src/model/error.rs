@@ -1,32 +1,32 @@
-//! The two kinds of error: an [`ErrorCode`] in a response, and a [`StorageError`] inside a process.
-//! (What only our own bug can do is an assertion, never a value.)
+//! The two error types: [`ErrorCode`] for protocol responses, and [`StorageError`] for errors within a process. Conditions that
+//! only a bug in Tribunal can cause are assertions, not error values.
 
 use thiserror::Error;
 
 macro_rules! error_codes {
     ($($(#[doc = $doc:literal])+ $number:literal $code:ident = $name:literal $retriable:ident),* $(,)?) => {
-        /// Kafka's error codes, with its names and numbers, as far as something here answers with them, or an application has to live with them.
+        /// The Kafka error codes that the simulator returns or that applications must handle, with Kafka's names and numbers.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Error)]
         #[repr(i16)]
         pub enum ErrorCode { $($(#[doc = $doc])+ #[error($name)] $code = $number),* }
 
         impl ErrorCode {
-            /// Every code, in the order of their numbers.
+            /// All error codes, in numeric order.
             pub const ALL: &[Self] = &[$(Self::$code),*];
 
-            /// Kafka's name for it.
+            /// Returns Kafka's name for the error.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self { $(Self::$code => $name),* }
             }
 
-            /// Kafka's number for it.
+            /// Returns Kafka's numeric code for the error.
             #[must_use]
             pub fn number(self) -> i16 {
                 self as i16
             }
 
-            /// Whether trying again may help (Kafka's `RetriableException`).
+            /// Returns whether a retry may succeed (Kafka's `RetriableException`).
             #[must_use]
             pub fn is_retriable(self) -> bool {
                 match self { $(Self::$code => error_codes!($retriable)),* }
@@ -38,230 +38,232 @@ macro_rules! error_codes {
 }
 
 error_codes! {
-    /// Anything the other side cannot name.
+    /// The server encountered an unexpected error.
     -1 UnknownServerError = "UNKNOWN_SERVER_ERROR" fatal,
-    /// The offset lies outside the log.
+    /// The requested offset is outside the range of the log.
     1 OffsetOutOfRange = "OFFSET_OUT_OF_RANGE" fatal,
-    /// The record batch is damaged.
+    /// The record batch is corrupt.
     2 CorruptMessage = "CORRUPT_MESSAGE" retriable,
-    /// No such topic or partition here.
+    /// The broker does not host this topic or partition.
     3 UnknownTopicOrPartition = "UNKNOWN_TOPIC_OR_PARTITION" retriable,
-    /// The partition has no leader now.
+    /// The partition currently has no leader.
     5 LeaderNotAvailable = "LEADER_NOT_AVAILABLE" retriable,
-    /// This broker does not lead the partition.
+    /// The broker is not the leader of the partition.
     6 NotLeaderOrFollower = "NOT_LEADER_OR_FOLLOWER" retriable,
-    /// The request was not done in time.
+    /// The request timed out.
     7 RequestTimedOut = "REQUEST_TIMED_OUT" retriable,
     /// The batch is larger than `max.message.bytes`.
     10 MessageTooLarge = "MESSAGE_TOO_LARGE" fatal,
-    /// The note on a committed offset is too long.
+    /// The metadata string of a committed offset is too long.
     12 OffsetMetadataTooLarge = "OFFSET_METADATA_TOO_LARGE" fatal,
-    /// The connection broke before an answer came.
+    /// The connection closed before a response arrived.
     13 NetworkException = "NETWORK_EXCEPTION" retriable,
-    /// The coordinator is still reading its groups.
+    /// The coordinator is still loading its state.
     14 CoordinatorLoadInProgress = "COORDINATOR_LOAD_IN_PROGRESS" retriable,
-    /// The group has no coordinator now.
+    /// The coordinator is currently unavailable.
     15 CoordinatorNotAvailable = "COORDINATOR_NOT_AVAILABLE" retriable,
-    /// This broker does not coordinate the group.
+    /// The broker is not the coordinator for the group.
     16 NotCoordinator = "NOT_COORDINATOR" retriable,
-    /// No topic can have that name.
+    /// The topic name is invalid.
     17 InvalidTopicException = "INVALID_TOPIC_EXCEPTION" fatal,
-    /// Fewer replicas in sync than `min.insync.replicas`: nothing was appended.
+    /// The write was rejected because the ISR is smaller than `min.insync.replicas`.
     19 NotEnoughReplicas = "NOT_ENOUGH_REPLICAS" retriable,
-    /// Appended, but the ISR shrank below `min.insync.replicas` before it was committed.
+    /// The records were appended, but the ISR shrank below `min.insync.replicas` before they were committed.
     20 NotEnoughReplicasAfterAppend = "NOT_ENOUGH_REPLICAS_AFTER_APPEND" retriable,
-    /// `acks` is none of 0, 1, all.
+    /// The `acks` value is not 0, 1 or all.
     21 InvalidRequiredAcks = "INVALID_REQUIRED_ACKS" fatal,
-    /// The generation is not the present one.
+    /// The generation id is not the group's current generation.
     22 IllegalGeneration = "ILLEGAL_GENERATION" fatal,
-    /// The member speaks no protocol that the others speak.
+    /// The member has no protocol in common with the other group members.
     23 InconsistentGroupProtocol = "INCONSISTENT_GROUP_PROTOCOL" fatal,
-    /// No group can have that id.
+    /// The group id is invalid.
     24 InvalidGroupId = "INVALID_GROUP_ID" fatal,
-    /// The group has no such member.
+    /// The coordinator does not recognize the member id.
     25 UnknownMemberId = "UNKNOWN_MEMBER_ID" fatal,
-    /// The session time-out is outside what the coordinator allows.
+    /// The session timeout is outside the range that the coordinator allows.
     26 InvalidSessionTimeout = "INVALID_SESSION_TIMEOUT" fatal,
-    /// The group is rebalancing: join again.
+    /// The group is rebalancing, so the member must rejoin.
     27 RebalanceInProgress = "REBALANCE_IN_PROGRESS" fatal,
-    /// The commit is larger than a batch may be.
+    /// The offset commit exceeds the maximum batch size.
     28 InvalidCommitOffsetSize = "INVALID_COMMIT_OFFSET_SIZE" fatal,
-    /// The client may not use this topic.
+    /// The client is not authorized to access the topic.
     29 TopicAuthorizationFailed = "TOPIC_AUTHORIZATION_FAILED" fatal,
-    /// The client may not use this group.
+    /// The client is not authorized to access the group.
     30 GroupAuthorizationFailed = "GROUP_AUTHORIZATION_FAILED" fatal,
-    /// The client may not do this to the cluster.
+    /// The client is not authorized to perform this cluster operation.
     31 ClusterAuthorizationFailed = "CLUSTER_AUTHORIZATION_FAILED" fatal,
     /// The record's timestamp is too far from the broker's clock.
     32 InvalidTimestamp = "INVALID_TIMESTAMP" fatal,
-    /// The request is of a version that is not spoken here.
+    /// The API version of the request is not supported.
     35 UnsupportedVersion = "UNSUPPORTED_VERSION" fatal,
-    /// The topic exists already.
+    /// The topic already exists.
     36 TopicAlreadyExists = "TOPIC_ALREADY_EXISTS" fatal,
     /// A topic needs at least one partition.
     37 InvalidPartitions = "INVALID_PARTITIONS" fatal,
-    /// There are fewer brokers than requested replicas.
+    /// The replication factor exceeds the number of available brokers.
     38 InvalidReplicationFactor = "INVALID_REPLICATION_FACTOR" fatal,
-    /// The assignment names a broker twice or one that is not there.
+    /// The replica assignment contains a duplicate or unknown broker.
     39 InvalidReplicaAssignment = "INVALID_REPLICA_ASSIGNMENT" fatal,
-    /// A configuration value that Kafka refuses.
+    /// The configuration value is invalid.
     40 InvalidConfig = "INVALID_CONFIG" fatal,
     /// This node is not the active controller.
     41 NotController = "NOT_CONTROLLER" retriable,
-    /// The request makes no sense.
+    /// The request is malformed or invalid.
     42 InvalidRequest = "INVALID_REQUEST" fatal,
-    /// The request asks for more than is allowed at once.
+    /// The request exceeds a limit on how much a single request may do.
     44 PolicyViolation = "POLICY_VIOLATION" fatal,
-    /// Records of this producer that come before the batch are missing (KIP-98).
+    /// The batch's sequence number is out of order, because earlier records from the producer are missing (KIP-98).
     45 OutOfOrderSequenceNumber = "OUT_OF_ORDER_SEQUENCE_NUMBER" fatal,
-    /// The producer's epoch is older than the one that the partition knows.
+    /// The producer's epoch is older than the latest epoch that the partition has seen.
     47 InvalidProducerEpoch = "INVALID_PRODUCER_EPOCH" fatal,
-    /// The transaction is in a state in which this request makes no sense.
+    /// The request is not valid in the transaction's current state.
     48 InvalidTxnState = "INVALID_TXN_STATE" fatal,
-    /// The transactional id belongs to another producer id.
+    /// The transactional id is assigned to a different producer id.
     49 InvalidProducerIdMapping = "INVALID_PRODUCER_ID_MAPPING" fatal,
-    /// The transaction's time-out is longer than `transaction.max.timeout.ms`.
+    /// The transaction timeout exceeds `transaction.max.timeout.ms`.
     50 InvalidTransactionTimeout = "INVALID_TRANSACTION_TIMEOUT" fatal,
-    /// The coordinator is still ending the transaction before.
+    /// The coordinator is still completing the previous transaction.
     51 ConcurrentTransactions = "CONCURRENT_TRANSACTIONS" retriable,
-    /// The marker is from an older coordinator of the transaction.
+    /// The transaction marker comes from an outdated transaction coordinator.
     52 TransactionCoordinatorFenced = "TRANSACTION_COORDINATOR_FENCED" fatal,
-    /// The client may not use this transactional id.
+    /// The client is not authorized to use the transactional id.
     53 TransactionalIdAuthorizationFailed = "TRANSACTIONAL_ID_AUTHORIZATION_FAILED" fatal,
-    /// The request is about ACLs, and the cluster has no authorizer.
+    /// The ACL request failed because the cluster has no authorizer.
     54 SecurityDisabled = "SECURITY_DISABLED" fatal,
-    /// Nothing was done, since another part of the request was refused.
+    /// The operation was skipped because another part of the request was rejected.
     55 OperationNotAttempted = "OPERATION_NOT_ATTEMPTED" fatal,
-    /// The disk failed.
+    /// The broker encountered a disk error.
     56 KafkaStorageError = "KAFKA_STORAGE_ERROR" retriable,
-    /// A move of one of the partitions is under way already.
+    /// A partition reassignment is already in progress.
     60 ReassignmentInProgress = "REASSIGNMENT_IN_PROGRESS" fatal,
-    /// The group has members.
+    /// The group still has members.
     68 NonEmptyGroup = "NON_EMPTY_GROUP" fatal,
-    /// There is no such group.
+    /// The group does not exist.
     69 GroupIdNotFound = "GROUP_ID_NOT_FOUND" fatal,
-    /// Topics may not be deleted here.
+    /// Topic deletion is disabled.
     73 TopicDeletionDisabled = "TOPIC_DELETION_DISABLED" fatal,
-    /// The request's leader epoch is older than the partition's.
+    /// The request's leader epoch is older than the broker's leader epoch for the partition.
     74 FencedLeaderEpoch = "FENCED_LEADER_EPOCH" retriable,
-    /// The request's leader epoch is newer than this broker knows.
+    /// The request's leader epoch is newer than the broker's leader epoch for the partition.
     75 UnknownLeaderEpoch = "UNKNOWN_LEADER_EPOCH" retriable,
-    /// The batch is compressed in a way that is not known here.
+    /// The batch uses an unsupported compression type.
     76 UnsupportedCompressionType = "UNSUPPORTED_COMPRESSION_TYPE" fatal,
-    /// The broker epoch is not the one of its present registration.
+    /// The broker epoch does not match the broker's current registration.
     77 StaleBrokerEpoch = "STALE_BROKER_EPOCH" fatal,
-    /// The high watermark is not yet known to cover the offsets (KIP-207).
+    /// The high watermark has not caught up after a leader election, so the leader cannot return offsets yet (KIP-207).
     78 OffsetNotAvailable = "OFFSET_NOT_AVAILABLE" retriable,
-    /// A member has to join again with the id it was given (KIP-394).
+    /// The member must rejoin with the member id that the coordinator assigned (KIP-394).
     79 MemberIdRequired = "MEMBER_ID_REQUIRED" fatal,
-    /// The preferred leader may not lead now.
+    /// The preferred leader is not available.
     80 PreferredLeaderNotAvailable = "PREFERRED_LEADER_NOT_AVAILABLE" retriable,
-    /// The group has as many members as it may.
+    /// The group has reached its maximum size.
     81 GroupMaxSizeReached = "GROUP_MAX_SIZE_REACHED" fatal,
-    /// Another process took this static name (KIP-345).
+    /// Another consumer has joined with the same `group.instance.id` (KIP-345).
     82 FencedInstanceId = "FENCED_INSTANCE_ID" fatal,
-    /// None of the eligible replicas may lead now.
+    /// No eligible replica is available to become leader.
     83 EligibleLeadersNotAvailable = "ELIGIBLE_LEADERS_NOT_AVAILABLE" retriable,
-    /// The leader is the preferred one already.
+    /// The preferred replica is already the leader.
     84 ElectionNotNeeded = "ELECTION_NOT_NEEDED" fatal,
-    /// No move of this partition is under way.
+    /// No reassignment is in progress for the partition.
     85 NoReassignmentInProgress = "NO_REASSIGNMENT_IN_PROGRESS" fatal,
-    /// A group that reads the topic keeps its offsets.
+    /// The offsets cannot be deleted while the group is subscribed to the topic.
     86 GroupSubscribedToTopic = "GROUP_SUBSCRIBED_TO_TOPIC" fatal,
-    /// The record batch is whole but not what a client may send: its count, its offsets, or control records (KIP-467).
+    /// The batch is intact but fails validation because of its record count, its offsets or a control record (KIP-467).
     87 InvalidRecord = "INVALID_RECORD" fatal,
-    /// A transaction has offsets of the group in the making.
+    /// An open transaction has pending offset commits for the group.
     88 UnstableOffsetCommit = "UNSTABLE_OFFSET_COMMIT" retriable,
-    /// The client has used up its quota.
+    /// The client has exceeded its quota.
     89 ThrottlingQuotaExceeded = "THROTTLING_QUOTA_EXCEEDED" retriable,
-    /// Another instance with this transactional id took over.
+    /// A newer producer with the same transactional id has fenced this producer.
     90 ProducerFenced = "PRODUCER_FENCED" fatal,
-    /// The user has no such password.
+    /// The user's credential does not exist.
     91 ResourceNotFound = "RESOURCE_NOT_FOUND" fatal,
-    /// The voters named are not those of the quorum.
+    /// The voters in the request do not match the voters of the quorum.
     94 InconsistentVoterSet = "INCONSISTENT_VOTER_SET" fatal,
-    /// The partition changed since the request was made (KIP-497).
+    /// The partition state changed after the request was sent (KIP-497).
     95 InvalidUpdateVersion = "INVALID_UPDATE_VERSION" fatal,
-    /// The feature cannot stand at that level.
+    /// The feature cannot be set to the requested level.
     96 FeatureUpdateFailed = "FEATURE_UPDATE_FAILED" fatal,
-    /// There is no such snapshot.
+    /// The requested snapshot does not exist.
     98 SnapshotNotFound = "SNAPSHOT_NOT_FOUND" fatal,
-    /// The position lies outside the snapshot.
+    /// The requested position is outside the snapshot.
     99 PositionOutOfRange = "POSITION_OUT_OF_RANGE" fatal,
-    /// No such topic id.
+    /// The topic id is unknown.
     100 UnknownTopicId = "UNKNOWN_TOPIC_ID" retriable,
-    /// Another incarnation of this broker holds the registration.
+    /// Another incarnation of the broker is already registered.
     101 DuplicateBrokerRegistration = "DUPLICATE_BROKER_REGISTRATION" fatal,
     /// The broker must register before it sends heartbeats.
     102 BrokerIdNotRegistered = "BROKER_ID_NOT_REGISTERED" fatal,
-    /// A replica proposed for the ISR may not be in it (KIP-841, KIP-903).
+    /// The proposed ISR contains an ineligible replica (KIP-841, KIP-903).
     107 IneligibleReplica = "INELIGIBLE_REPLICA" fatal,
-    /// There is no transaction with this id.
+    /// The transactional id does not exist.
     105 TransactionalIdNotFound = "TRANSACTIONAL_ID_NOT_FOUND" fatal,
-    /// The leader moved while the request was on its way.
+    /// A new leader was elected while the request was in flight.
     108 NewLeaderElected = "NEW_LEADER_ELECTED" fatal,
-    /// The member is to begin anew: its epoch is ahead of or too far behind the coordinator's (KIP-848).
+    /// The member must rejoin, because its epoch is ahead of or too far behind the epoch stored by the coordinator (KIP-848).
     110 FencedMemberEpoch = "FENCED_MEMBER_EPOCH" fatal,
-    /// The static name is still in use (KIP-848).
+    /// Another member is still using the `group.instance.id` (KIP-848).
     111 UnreleasedInstanceId = "UNRELEASED_INSTANCE_ID" fatal,
-    /// The coordinator knows no such assignor (KIP-848).
+    /// The coordinator does not support the requested assignor (KIP-848).
     112 UnsupportedAssignor = "UNSUPPORTED_ASSIGNOR" fatal,
-    /// The member epoch is not the present one (KIP-848).
+    /// The member epoch is stale (KIP-848).
     113 StaleMemberEpoch = "STALE_MEMBER_EPOCH" fatal,
-    /// The application has to abort its transaction; then it can go on (KIP-890).
+    /// The application must abort the current transaction before it can continue (KIP-890).
     120 TransactionAbortable = "TRANSACTION_ABORTABLE" fatal,
-    /// The voter's directory is not the one that voted (KIP-853).
+    /// The voter id and directory id in the request do not match the receiving voter (KIP-853).
     125 InvalidVoterKey = "INVALID_VOTER_KEY" fatal,
-    /// The quorum has that voter already.
+    /// The voter is already a member of the quorum.
     126 DuplicateVoter = "DUPLICATE_VOTER" fatal,
-    /// The quorum has no such voter.
+    /// The voter is not a member of the quorum.
     127 VoterNotFound = "VOTER_NOT_FOUND" fatal,
-    /// The pattern of topics cannot be read.
+    /// The subscription pattern is not a valid regular expression.
     128 InvalidRegularExpression = "INVALID_REGULAR_EXPRESSION" fatal,
 }
 
 impl ErrorCode {
-    /// The code with this number, if it is one of ours.
+    /// Returns the error with the given numeric code, or `None` if the code is not modeled.
     #[must_use]
     pub fn from_number(number: i16) -> Option<Self> {
         Self::ALL.iter().copied().find(|code| code.number() == number)
     }
 }
 
-/// What a disk or a decoder reports inside a process.
+/// An error from a disk operation or a decoder.
+///
+/// The message texts are stored in events, so changing them breaks the replay of saved sessions.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum StorageError {
-    /// The file is not there.
+    /// The file does not exist.
     #[error("no such file: {0}")]
     NoSuchFile(String),
-    /// A read reached past the end.
+    /// A read extended past the end of the file.
     #[error("read past the end of {file}: wanted {wanted} bytes at {at}")]
     ShortRead {
-        /// The file.
+        /// The path of the file.
         file: String,
-        /// Where the read began.
+        /// The position at which the read started.
         at: u64,
-        /// How many bytes were wanted.
+        /// The number of bytes requested.
         wanted: u64,
     },
-    /// The device failed the call.
+    /// The device reported an I/O error.
     #[error("I/O error on {0}")]
     Io(String),
-    /// There is no room left.
+    /// The disk is full.
     #[error("no space left on device")]
     DiskFull,
-    /// A write to this log failed earlier, so nothing is written to it any more.
+    /// The log rejects all writes because an earlier write failed.
     #[error("the log of {0} is fenced since a write to it failed")]
     Fenced(String),
-    /// Bytes that are not what they should be: where, and why.
+    /// The data is corrupt.
     #[error("corrupt {what}: {why}")]
     Corrupt {
-        /// What was being decoded.
+        /// The structure that was being decoded.
         what: &'static str,
-        /// What was wrong with it.
+        /// A description of the corruption.
         why: String,
     },
-    /// Bytes that end before the thing does.
+    /// The data ended in the middle of the named structure.
     #[error("truncated {0}")]
     Truncated(&'static str),
 }

@@ -1,22 +1,22 @@
-//! The names of what lies on a server's disk, as small `Copy` values that print as Kafka's own file names.
+//! File and directory names on a server's disk, represented as small `Copy` values that display as Kafka's file names.
 
 use std::fmt;
 
 use crate::ids::{LeaderEpoch, LogDirectory, Offset, TopicPartition};
 
-/// A folder on a server's disk.
+/// A directory on a server's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Folder {
-    /// A log directory itself.
+    /// The root of a log directory.
     Root(LogDirectory),
-    /// The folder of one partition's log in it.
+    /// The directory that holds one partition's log.
     Log(LogDirectory, TopicPartition),
-    /// What was the folder of a log that was deleted, until its files are gone.
+    /// The renamed directory of a deleted log, which exists until its files are removed.
     Deleted(LogDirectory, TopicPartition),
 }
 
 impl Folder {
-    /// The log directory it is, or lies in.
+    /// Returns the log directory that this directory belongs to.
     #[must_use]
     pub fn directory(self) -> LogDirectory {
         match self {
@@ -24,29 +24,29 @@ impl Folder {
         }
     }
 
-    /// A file in it.
+    /// Returns the path of a file in this directory.
     #[must_use]
     pub fn file(self, name: FileName) -> FilePath {
         FilePath { folder: self, name }
     }
 }
 
-/// One of a segment's files.
+/// One of the files that make up a log segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Part {
-    /// Its record batches.
+    /// The log file, which contains the record batches.
     Batches,
-    /// Its index from offset to position.
+    /// The index from offset to file position.
     OffsetIndex,
-    /// Its index from timestamp to offset.
+    /// The index from timestamp to offset.
     TimeIndex,
 }
 
 impl Part {
-    /// All files of a segment, the batches last: what makes a segment is that they are there.
+    /// All files of a segment. The log file comes last, because a segment exists only if its log file exists.
     pub const ALL: [Self; 3] = [Self::OffsetIndex, Self::TimeIndex, Self::Batches];
 
-    /// Its name while the segment is in use.
+    /// Returns the name that this file has while the segment is part of the log.
     #[must_use]
     pub fn of(self, base: Offset) -> FileName {
         match self {
@@ -57,60 +57,61 @@ impl Part {
     }
 }
 
-/// A file within a folder.
+/// The name of a file within a directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FileName {
-    /// The record batches of the segment that begins at this offset.
+    /// The log file of the segment with the given base offset.
     Segment(Offset),
-    /// That segment's sparse index from offset to position.
+    /// A segment's sparse index from offset to file position.
     OffsetIndex(Offset),
-    /// That segment's sparse index from timestamp to offset.
+    /// A segment's sparse index from timestamp to offset.
     TimeIndex(Offset),
-    /// Which leader epoch began at which offset (KIP-101).
+    /// The checkpoint of the start offset of each leader epoch (KIP-101).
     LeaderEpochCheckpoint,
-    /// Up to where each log is known to be on disk.
+    /// The checkpoint of each log's recovery point, below which all data is known to be on disk.
     RecoveryPointCheckpoint,
-    /// Every partition's high watermark as this replica knew it.
+    /// The checkpoint of each partition's high watermark on this broker.
     HighWatermarkCheckpoint,
-    /// Every partition's log start offset.
+    /// The checkpoint of each partition's log start offset.
     LogStartCheckpoint,
-    /// The quorum epoch and the vote given in it.
+    /// The current quorum epoch and the vote cast in that epoch.
     QuorumState,
-    /// Written at a clean shutdown, gone at the next start.
+    /// The marker file that is written during a clean shutdown and removed at the next startup.
     CleanShutdown,
-    /// The metadata below this offset, whose last record was of this epoch (KIP-630).
+    /// A metadata snapshot, identified by its exclusive end offset and the epoch of its last record (KIP-630).
     Snapshot(Offset, LeaderEpoch),
-    /// Which log directory this is (KIP-853).
+    /// The file that identifies a log directory (KIP-853).
     MetaProperties,
-    /// Up to which offset a controller has emitted the facts of decisions; Kafka has no such file.
+    /// The offset up to which a controller has emitted events for its decisions. Kafka has no such file.
     FactsEmitted,
-    /// A checkpoint being written, before it is renamed over the old one. The number is the old one's place in this list.
+    /// A temporary file that is renamed over the old version once it is fully written. The number identifies the kind of file being
+    /// replaced.
     Temporary(u8),
-    /// Up to where each log is compacted.
+    /// The checkpoint of the offset up to which each log has been compacted.
     CleanerCheckpoint,
-    /// Says that offsets may be missing within the segments of this log; Kafka has no such file.
+    /// A marker file indicating that the log's segments may have gaps in their offsets. Kafka has no such file.
     Sparse,
     /// A segment that the cleaner is still writing.
     Cleaned(Part, Offset),
-    /// A cleaned segment that is about to take the place of those it was made from.
+    /// A compacted segment that is about to replace the original segments.
     Swap(Part, Offset),
-    /// A segment that is no longer part of its log, and will be removed soon.
+    /// A segment that has been removed from its log and is awaiting deletion.
     Removed(Part, Offset),
-    /// The newest batches of every idempotent producer, up to this offset (KIP-98).
+    /// A snapshot of each idempotent producer's most recent batches, up to the given offset (KIP-98).
     ProducerSnapshot(Offset),
 }
 
-/// A file on one server's disk.
+/// The path of a file on a server's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FilePath {
-    /// Its folder.
+    /// The directory that contains the file.
     pub folder: Folder,
-    /// Its name there.
+    /// The name of the file within its directory.
     pub name: FileName,
 }
 
 impl FileName {
-    /// The offset that a segment's file of batches is named by; `None` for every other file.
+    /// Returns the base offset of a segment's log file, or `None` for any other file.
     #[must_use]
     pub fn segment_base(self) -> Option<Offset> {
         match self {
@@ -119,7 +120,7 @@ impl FileName {
         }
     }
 
-    /// The offset that a segment's index is named by; `None` for every other file.
+    /// Returns the base offset of a segment's index file, or `None` for any other file.
     #[must_use]
     pub fn index_base(self) -> Option<Offset> {
         match self {
@@ -130,19 +131,19 @@ impl FileName {
 }
 
 impl FilePath {
-    /// A file in the first log directory itself.
+    /// Returns the path of a file in the root of the first log directory.
     #[must_use]
     pub fn root(name: FileName) -> Self {
         Folder::Root(LogDirectory::FIRST).file(name)
     }
 
-    /// A file of one partition's log in the first log directory.
+    /// Returns the path of a file in a partition's log, within the first log directory.
     #[must_use]
     pub fn log(partition: TopicPartition, name: FileName) -> Self {
         Folder::Log(LogDirectory::FIRST, partition).file(name)
     }
 
-    /// The name under which a new version of this file is written before it is renamed into place.
+    /// Returns the temporary path to which a new version of this file is written before it is renamed into place.
     #[must_use]
     pub fn temporary(self) -> Self {
         let number = match self.name {
@@ -197,7 +198,7 @@ impl fmt::Display for FileName {
             Self::CleanShutdown => f.write_str(".kafka_cleanshutdown"),
             Self::Snapshot(end, epoch) => write!(f, "{:020}-{:010}.checkpoint", end.0, epoch.0),
             Self::MetaProperties => f.write_str("meta.properties"),
-            // The name is in events about a failed disk, and so in stored traces and their hashes: it stays.
+            // Do not change this file name. Disk failure events include it, so stored traces and their hashes depend on it.
             Self::FactsEmitted => f.write_str("facts-told"),
             Self::Temporary(number) => write!(f, "{number}.tmp"),
             Self::CleanerCheckpoint => f.write_str("cleaner-offset-checkpoint"),

@@ -1,14 +1,14 @@
-//! Identities and counters of the domain, one newtype each, with only the arithmetic that makes sense.
+//! Identifiers and counters. Each is a newtype that supports only the arithmetic that is meaningful for it.
 //!
-//! Invariant: two numbers of different meaning never mix: adding two offsets does not compile. `end` always excludes,
-//! `last` always includes.
+//! Invariant: numbers with different meanings cannot be mixed. For example, adding two offsets does not compile. In names, `end` is
+//! always exclusive and `last` is always inclusive.
 //!
-//! Everything here is `Copy`, so that events, messages and map keys stay small and cheap.
+//! All types in this module are `Copy`, which keeps events, messages and map keys small and cheap.
 
 use std::cmp::Ordering;
 use std::fmt;
 
-/// A position in a partition's log; the first record has offset 0. Also used for ends, which name the *next* offset.
+/// A position in a partition's log. The first record has offset 0, and an end offset is the offset of the *next* record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Offset(pub u64);
 
@@ -16,32 +16,33 @@ impl Offset {
     /// The first offset of every log.
     pub const ZERO: Self = Self(0);
 
-    /// The offset after this one.
+    /// Returns the next offset.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// The offset `count` records further on.
+    /// Returns the offset that is `count` records later.
     #[must_use]
     pub fn plus(self, count: u64) -> Self {
         Self(self.0 + count)
     }
 
-    /// The offset before this one; `None` before the first.
+    /// Returns the previous offset, or `None` for offset 0.
     #[must_use]
     pub fn previous(self) -> Option<Self> {
         self.0.checked_sub(1).map(Self)
     }
 
-    /// How many offsets lie in `earlier..self`; 0 when `earlier` is not earlier.
+    /// Returns the number of offsets in `earlier..self`, or 0 if the range is empty.
     #[must_use]
     pub fn since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
 }
 
-/// Counts the elections of one partition; a record carries the epoch of the leader that wrote it (KIP-101).
+/// A counter that increases with each leader election for a partition. Each record carries the epoch of the leader that wrote it
+/// (KIP-101).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LeaderEpoch(pub u32);
 
@@ -49,51 +50,52 @@ impl LeaderEpoch {
     /// The epoch of a partition's first leader.
     pub const ZERO: Self = Self(0);
 
-    /// The epoch of the next leader.
+    /// Returns the epoch of the next leader.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 }
 
-/// Counts the changes of one partition's record in the metadata: leader, ISR, replicas (KIP-497).
+/// A counter that increases with each change to a partition's leader, ISR or replicas (KIP-497).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionEpoch(pub u32);
 
 impl PartitionEpoch {
-    /// The epoch after one more change.
+    /// Returns the next partition epoch.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 }
 
-/// Names one registration of a broker: the offset of its registration record in the metadata log (KIP-903).
+/// Identifies one registration of a broker by the offset of the registration record in the metadata log (KIP-903).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerEpoch(pub u64);
 
-/// Counts the lives of one process in a run; the first is 1. Kafka's incarnation id is a random UUID.
+/// The number of times that a process has started during a run, counting from 1. Kafka uses a random UUID as the incarnation id
+/// instead.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Incarnation(pub u32);
 
 impl Incarnation {
-    /// The next life of the same process.
+    /// Returns the next incarnation of the same process.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 }
 
-/// A server's `node.id`: of a broker from 1 to [`BrokerSet::MAX`], of a controller (as requests and logs of the metadata
-/// quorum name it) from [`BrokerId::CONTROLLERS`] on, as operators often number them.
+/// A server's `node.id`. Broker ids range from 1 to [`BrokerSet::MAX`]. Controller ids, which appear in quorum requests and the
+/// metadata log, start above [`BrokerId::CONTROLLERS`], following a common convention among operators.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
 impl BrokerId {
-    /// Controller `k1` is node 3001.
+    /// The base of controller node ids. Controller `k1` is node 3001.
     pub const CONTROLLERS: u16 = 3000;
 
-    /// The node id of a server. Clients and the world have none.
+    /// Returns the node id of a server, or `None` for a client or the simulator itself.
     #[must_use]
     pub fn of(process: ProcessId) -> Option<Self> {
         match process {
@@ -103,7 +105,7 @@ impl BrokerId {
         }
     }
 
-    /// The server with this node id.
+    /// Returns the process id of the server with this node id.
     #[must_use]
     pub fn process(self) -> ProcessId {
         match self.0.checked_sub(Self::CONTROLLERS) {
@@ -113,46 +115,48 @@ impl BrokerId {
     }
 }
 
-/// Names one log directory for good: a replaced disk has another (KIP-853; Kafka's `directory.id` in `meta.properties`).
+/// The permanent id of a log directory (KIP-853; Kafka's `directory.id` in `meta.properties`). A replaced disk gets a new id.
 ///
-/// Kafka differs: a random UUID there; here the number of the incarnation that formatted the disk, unique per server.
+/// Kafka differs: Kafka uses a random UUID. The simulator uses the number of the incarnation that formatted the disk, which is
+/// unique per server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct DirectoryId(pub u32);
 
-/// A voter of the metadata quorum: the server, and the directory its vote and its log lie in (KIP-853).
+/// Identifies a voter in the metadata quorum by its server and the directory that stores its vote and its log (KIP-853).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct VoterKey {
-    /// The server.
+    /// The voter's server.
     pub voter: ProcessId,
-    /// Its directory; `None` where voters are known by number only (`voter-uuid = off`).
+    /// The voter's directory id, or `None` if voters are identified by node id only (`voter-uuid = off`).
     pub directory: Option<DirectoryId>,
 }
 
-/// A topic; a later topic of the same name has another id (KIP-516).
+/// A topic id. A topic that is recreated with the same name gets a new id (KIP-516).
 ///
-/// Kafka differs: a topic id is a random UUID there and a small number, given out in order, here: it is read by people.
+/// Kafka differs: Kafka uses a random UUID. The simulator uses small sequential numbers, which are easier to read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicId(pub u32);
 
 impl TopicId {
-    /// The topic `__cluster_metadata`, whose one partition is the controller's log.
+    /// The id of `__cluster_metadata`, whose single partition is the metadata log.
     pub const METADATA: Self = Self(0);
 }
 
-/// A partition of a topic, counted from 0.
+/// The zero-based index of a partition within its topic.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PartitionIndex(pub u32);
 
-/// One partition of one topic: the unit of leadership, replication and order.
+/// A partition of a topic, which is the unit of leadership, replication and ordering.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct TopicPartition {
-    /// The topic.
+    /// The topic id.
     pub topic: TopicId,
-    /// The partition within it.
+    /// The index of the partition within the topic.
     pub partition: PartitionIndex,
 }
 
-/// By topic, then by partition. Every event about a log searches for one, and a single number is compared faster than two.
+/// Orders by topic and then by partition. Every log event requires a partition lookup, so both fields are packed into one integer
+/// for a faster comparison.
 impl Ord for TopicPartition {
     fn cmp(&self, other: &Self) -> Ordering {
         let number = |of: &Self| u64::from(of.topic.0) << 32 | u64::from(of.partition.0);
@@ -167,34 +171,35 @@ impl PartialOrd for TopicPartition {
 }
 
 impl TopicPartition {
-    /// `__cluster_metadata-0`.
+    /// The metadata partition, `__cluster_metadata-0`.
     pub const METADATA: Self = Self { topic: TopicId::METADATA, partition: PartitionIndex(0) };
 
-    /// A partition by its two numbers.
     #[must_use]
     pub fn new(topic: TopicId, partition: PartitionIndex) -> Self {
         Self { topic, partition }
     }
 }
 
-/// A place in `log.dirs`: one of the folders, on disks of their own perhaps, over which a server spreads its logs.
+/// An index into `log.dirs`, the list of directories across which a server spreads its logs. The directories may be on separate
+/// disks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogDirectory(pub u8);
 
 impl LogDirectory {
-    /// The only one unless `log.dirs` names more; the metadata log and the quorum state lie in it.
+    /// The first log directory, which holds the metadata log and the quorum state. By default, a server has no other log
+    /// directories.
     pub const FIRST: Self = Self(0);
 }
 
-/// A producer's id for idempotence (KIP-98).
+/// The id of an idempotent producer (KIP-98).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerId(pub u64);
 
-/// Counts the lives of one producer id; an older one is fenced (KIP-98).
+/// The epoch of a producer id. Brokers fence producers that use an older epoch (KIP-98).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerEpoch(pub u16);
 
-/// A producer id in one of its epochs.
+/// A producer id and epoch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ProducerIdentity {
     pub id: ProducerId,
@@ -202,52 +207,52 @@ pub struct ProducerIdentity {
 }
 
 impl ProducerIdentity {
-    /// The same producer in its next epoch. Kafka's epochs have 15 bits, and the last one stays.
+    /// Returns the same producer id with the next epoch. Kafka's epochs have 15 bits, and the epoch saturates at the maximum.
     #[must_use]
     pub fn bumped(self) -> Self {
         Self { epoch: ProducerEpoch((self.epoch.0 + 1).min(i16::MAX.cast_unsigned())), ..self }
     }
 }
 
-/// Numbers the records of one producer to one partition (KIP-98).
+/// The sequence number of a record from one producer to one partition (KIP-98).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Sequence(pub u32);
 
 impl Sequence {
     pub const FIRST: Self = Self(0);
-    /// After it comes 0 again.
+    /// The highest sequence number, after which the sequence wraps around to 0.
     pub const LAST: Self = Self(i32::MAX.cast_unsigned());
 
-    /// The sequence `count` records later.
+    /// Returns the sequence number that is `count` records later.
     #[must_use]
     pub fn plus(self, count: u32) -> Self {
         Self(self.0.wrapping_add(count) & Self::LAST.0)
     }
 
-    /// The sequence `count` records earlier.
+    /// Returns the sequence number that is `count` records earlier.
     #[must_use]
     pub fn back(self, count: u32) -> Self {
         Self(self.0.wrapping_sub(count) & Self::LAST.0)
     }
 
-    /// The sequence before it.
+    /// Returns the previous sequence number.
     #[must_use]
     pub fn before(self) -> Self {
         self.back(1)
     }
 }
 
-/// A process of the world. Brokers print as `b1`, controllers as `k1`; a client has a name of its own, which the run's
-/// opening event tells ([`crate::event::RunFacts`]).
+/// Identifies a simulated process. Brokers display as `b1` and controllers as `k1`. Client names are listed in the first event of
+/// the run ([`crate::event::RunFacts`]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ProcessId {
-    /// The world itself: faults, the network, the referee.
+    /// The simulator itself, which includes fault injection, the network and the checks.
     World,
     /// The broker with this `node.id`.
     Broker(BrokerId),
-    /// The controller with this number, from 1.
+    /// The controller with this number, counting from 1.
     Controller(u16),
-    /// The client with this place in the scenario, from 1.
+    /// The client at this position in the scenario file, counting from 1.
     Client(u16),
 }
 
@@ -262,40 +267,41 @@ impl fmt::Display for ProcessId {
     }
 }
 
-/// Numbers the requests on one connection, so that a response finds its request.
+/// Matches a response to its request on one connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CorrelationId(pub u32);
 
-/// The dense index of an event in the trace, from 0.
+/// The zero-based index of an event in the trace. Steps have no gaps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Step(pub u32);
 
 impl Step {
-    /// Stands for "no event": the cause of what the run began with.
+    /// A sentinel that means "no event". The first events of a run have this value as their cause.
     pub const NONE: Self = Self(u32::MAX);
 
-    /// The step after this one.
+    /// Returns the next step.
     #[must_use]
     pub fn next(self) -> Self {
         Self(self.0 + 1)
     }
 
-    /// This step, unless it is [`Step::NONE`].
+    /// Returns this step, or `None` if it is [`Step::NONE`].
     #[must_use]
     pub fn some(self) -> Option<Self> {
         (self != Self::NONE).then_some(self)
     }
 }
 
-/// The 64-bit digest of a record's key and value: what checks compare instead of bytes.
+/// A 64-bit digest of a record's key and value. Checks compare digests instead of the raw bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(pub u64);
 
-/// Numbers the records that an application gave one producer, from 1: the `n` of the trigger `p1 ack n`.
+/// The one-based index of a record among those that an application passed to one producer. This is the `n` in the trigger
+/// `p1 ack n`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SendId(pub u32);
 
-/// A set of brokers (an ISR, say) as one word, in ascending order.
+/// A set of brokers, such as an ISR, stored as a 64-bit mask and iterated in ascending order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerSet(pub u64);
 
@@ -305,57 +311,57 @@ impl BrokerSet {
     /// The empty set.
     pub const EMPTY: Self = Self(0);
 
-    /// Whether `broker` is in it.
+    /// Returns whether the set contains `broker`.
     #[must_use]
-    #[inline] // asked at every step, from other crates
+    #[inline] // other crates call this at every step
     pub fn contains(self, broker: BrokerId) -> bool {
         self.0 & Self::bit(broker) != 0
     }
 
-    /// The set with `broker` in it.
+    /// Returns the set with `broker` added.
     #[must_use]
     pub fn with(self, broker: BrokerId) -> Self {
         Self(self.0 | Self::bit(broker))
     }
 
-    /// The set without `broker`.
+    /// Returns the set with `broker` removed.
     #[must_use]
     pub fn without(self, broker: BrokerId) -> Self {
         Self(self.0 & !Self::bit(broker))
     }
 
-    /// Everybody in either.
+    /// Returns the union of the two sets.
     #[must_use]
     pub fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Whether everybody in `other` is in it.
+    /// Returns whether this set is a superset of `other`.
     #[must_use]
     pub fn covers(self, other: Self) -> bool {
         self.0 & other.0 == other.0
     }
 
-    /// How many brokers are in it.
+    /// Returns the number of brokers in the set.
     #[must_use]
     pub fn len(self) -> usize {
         self.0.count_ones() as usize
     }
 
-    /// Whether it has no members.
+    /// Returns whether the set is empty.
     #[must_use]
     pub fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// The members in ascending order.
+    /// Returns the brokers in ascending order.
     pub fn iter(self) -> impl Iterator<Item = BrokerId> {
         (0..=Self::MAX).map(BrokerId).filter(move |broker| self.contains(*broker))
     }
 
     #[inline]
     fn bit(broker: BrokerId) -> u64 {
-        assert!(broker.0 <= Self::MAX, "broker ids end at 63, and the scenario reader refuses higher ones");
+        assert!(broker.0 <= Self::MAX, "the scenario reader rejects broker ids above 63");
         1 << broker.0
     }
 }

@@ -1,7 +1,7 @@
-//! What the other crates of Tribunal have in common: basic types, configuration, records, requests, events, and [`context`], the
-//! interface between a state machine and its world.
+//! Definitions shared by all Tribunal crates: basic types, configuration, records, requests, events, and [`context`], the interface
+//! between a state machine and the simulator.
 //!
-//! Programs import these modules from the crate `tribunal`.
+//! Applications import these modules through the `tribunal` crate.
 
 pub mod choice;
 pub mod config;

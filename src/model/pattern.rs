@@ -1,33 +1,36 @@
-//! Patterns of topic names, as consumers subscribe by them: a regular expression that has to match the whole name.
+//! Topic subscription patterns. A pattern is a regular expression that must match the entire topic name.
 //!
-//! Invariant: matching takes time linear in the name, whatever the pattern, as with Kafka's RE2J.
-//! Called by `coordinator/group/consumer` (KIP-848: the coordinator resolves them), and by consumers of the classic protocol.
+//! The group coordinator resolves patterns in the consumer protocol (KIP-848), and consumers resolve them in the classic protocol.
 //!
-//! Kafka differs: the syntax is that of the crate `regex`, which is RE2's but for details (no `\C`, for one); classic
-//! consumers of Kafka use Java's own syntax.
+//! Invariant: matching takes time linear in the length of the name for any pattern, as with Kafka's RE2J.
+//!
+//! Kafka differs: the simulator uses the syntax of the `regex` crate, which matches RE2 except for details such as the lack of
+//! `\C`. Kafka's classic consumers use Java's regular expression syntax.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use crate::error::ErrorCode;
 
-/// The patterns that were read last, with their meaning. Building one takes as long as thousands of events, and the same few are read
-/// again in each life of each client. What a pattern means does not depend on who has read it before, so runs may share them.
+/// A cache of recently compiled patterns. Compiling a pattern takes as long as simulating thousands of events, and every
+/// incarnation of every client uses the same few patterns. Runs can safely share the cache, because a compiled pattern depends only
+/// on its text.
 static KNOWN: Mutex<BTreeMap<String, regex::Regex>> = Mutex::new(BTreeMap::new());
 
-/// How many patterns are kept. A program that reads more than that, one after the other, gains nothing and loses little.
+/// The maximum number of cached patterns. A program that cycles through more patterns gets no benefit from the cache, but pays
+/// little for it.
 const KEPT: usize = 64;
 
-/// A pattern that can be read.
+/// A compiled topic pattern.
 #[derive(Clone, Debug)]
 pub struct Pattern {
     regex: regex::Regex,
 }
 
 impl Pattern {
-    /// Reads a pattern. Errors: INVALID_REGULAR_EXPRESSION.
+    /// Compiles a pattern. Returns INVALID_REGULAR_EXPRESSION if the pattern is invalid.
     pub fn read(text: &str) -> Result<Self, ErrorCode> {
-        // A thread that panicked has left nothing half-done in it.
+        // Ignore mutex poisoning, because a panic cannot leave the cache inconsistent.
         let known = || KNOWN.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         if let Some(regex) = known().get(text) {
             return Ok(Self { regex: regex.clone() });
@@ -42,12 +45,12 @@ impl Pattern {
     }
 
     fn build(text: &str) -> Result<Self, ErrorCode> {
-        // By itself first: `a)(b` is no pattern, though it is one between brackets.
+        // Validate the bare pattern first, because an invalid pattern such as `a)(b` becomes valid when wrapped in parentheses.
         let whole = regex::Regex::new(text).and_then(|_| regex::Regex::new(&format!("^(?:{text})$")));
         whole.map(|regex| Self { regex }).map_err(|_| ErrorCode::InvalidRegularExpression)
     }
 
-    /// Whether a topic's whole name is as the pattern says.
+    /// Returns whether the pattern matches the entire topic name.
     #[must_use]
     pub fn matches(&self, topic: &str) -> bool {
         self.regex.is_match(topic)

@@ -1,86 +1,87 @@
-//! Time as integers: µs of a clock, spans of µs, wall time in ms, and the ordered table of a machine's deadlines.
+//! Integer time types: instants and durations in microseconds, wall-clock timestamps in milliseconds, and a state machine's timer
+//! table.
 //!
-//! Invariant: nothing here reads a clock. An [`Instant`] says nothing by itself; whose clock it belongs to is told by
-//! where it stands (the world's true time, or one process's `mono`).
+//! Invariant: this module never reads a clock. An [`Instant`] does not record which clock it came from. Depending on where it is
+//! used, an instant refers either to true simulation time or to one process's monotonic clock.
 
 use crate::sorted::{SortedMap, SortedSet};
 use std::fmt;
 
 use crate::ids::Step;
 
-/// µs since a clock's zero.
+/// A point in time, in microseconds since the clock started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Instant(pub u64);
 
 impl Instant {
-    /// The clock's zero.
+    /// The instant at which a clock starts.
     pub const ZERO: Self = Self(0);
 
-    /// This instant moved later.
+    /// Adds a duration to this instant, saturating on overflow.
     #[must_use]
     pub fn plus(self, span: Duration) -> Self {
         Self(self.0.saturating_add(span.0))
     }
 
-    /// The span from `earlier` to here; zero when `earlier` is later.
+    /// Returns the time elapsed since `earlier`, or zero if `earlier` is later than this instant.
     #[must_use]
     pub fn since(self, earlier: Self) -> Duration {
         Duration(self.0.saturating_sub(earlier.0))
     }
 }
 
-/// A span of µs.
+/// A duration in microseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Duration(pub u64);
 
 impl Duration {
-    /// No time at all.
+    /// A duration of zero.
     pub const ZERO: Self = Self(0);
-    /// A span that no run outlasts: "never".
+    /// A duration longer than any run, which is used to mean "never".
     pub const MAX: Self = Self(u64::MAX);
 
-    /// A span of whole ms.
+    /// Creates a duration from whole milliseconds.
     #[must_use]
     pub const fn from_millis(ms: u64) -> Self {
         Self(ms.saturating_mul(1_000))
     }
 
-    /// A span of whole seconds.
+    /// Creates a duration from whole seconds.
     #[must_use]
     pub const fn from_secs(seconds: u64) -> Self {
         Self(seconds.saturating_mul(1_000_000))
     }
 
-    /// The whole ms in it, rounded down.
+    /// Returns the duration in whole milliseconds, rounded down.
     #[must_use]
     pub const fn as_millis(self) -> u64 {
         self.0 / 1_000
     }
 
-    /// The sum of two spans.
+    /// Adds two durations, saturating on overflow.
     #[must_use]
     pub const fn plus(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
 }
 
-/// Wall time in ms since 1970-01-01T00:00Z, as records carry it. Runs begin at [`Timestamp::RUN_START`].
+/// A wall-clock time in milliseconds since 1970-01-01T00:00Z, as stored in records. Every run starts at [`Timestamp::RUN_START`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(pub i64);
 
 impl Timestamp {
-    /// 2026-01-01T00:00Z: what an unskewed wall clock shows when a run begins.
+    /// The time on an unskewed wall clock at the start of a run, which is 2026-01-01T00:00Z.
     pub const RUN_START: Self = Self(1_767_225_600_000);
-    /// Kafka's "no timestamp".
+    /// Kafka's sentinel value for a missing timestamp.
     pub const NONE: Self = Self(-1);
 
-    /// This time so much later, in whole ms.
+    /// Adds a duration, rounded down to whole milliseconds.
     #[must_use]
     pub fn plus(self, span: Duration) -> Self {
         Self(self.0.saturating_add_unsigned(span.0 / 1_000))
     }
 
-    /// This time so much earlier, in whole ms.
+    /// Subtracts a duration, rounded down to whole milliseconds.
     #[must_use]
     pub fn minus(self, span: Duration) -> Self {
         Self(self.0.saturating_sub_unsigned(span.0 / 1_000))
@@ -104,21 +105,23 @@ impl fmt::Display for Duration {
     }
 }
 
-/// Why something happens: the event before it, and the request it serves. Kept with whatever is parked or due later.
+/// The causal context of an action: the event that triggered it and the request that it serves. Delayed operations and timers store
+/// their trail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trail {
-    /// The event that made this happen.
+    /// The event that triggered the action.
     pub cause: Step,
-    /// The event of the request it serves.
+    /// The event of the request that the action serves.
     pub origin: Step,
 }
 
 impl Trail {
-    /// Nothing before it: the run began here.
+    /// The empty trail, which is used at the start of a run.
     pub const NONE: Self = Self { cause: Step::NONE, origin: Step::NONE };
 }
 
-/// A machine's deadlines on its own `mono` clock: at most one per key, ordered by time, then key.
+/// A state machine's deadlines on its monotonic clock. Each key has at most one deadline, and deadlines are ordered by time and
+/// then by key.
 #[derive(Clone, Debug)]
 pub struct Timers<K> {
     by_key: SortedMap<K, (Instant, Trail)>,
@@ -132,7 +135,7 @@ impl<K> Default for Timers<K> {
 }
 
 impl<K: Ord + Clone> Timers<K> {
-    /// Sets or moves the deadline of `key`.
+    /// Sets or replaces the deadline for `key`.
     pub fn set(&mut self, key: K, at: Instant, trail: Trail) {
         match self.by_key.insert(key.clone(), (at, trail)) {
             Some((before, _)) if before == at => return,
@@ -144,32 +147,32 @@ impl<K: Ord + Clone> Timers<K> {
         self.by_time.insert((at, key));
     }
 
-    /// Forgets the deadline of `key`, if there is one.
+    /// Cancels the deadline for `key`, if there is one.
     pub fn cancel(&mut self, key: K) {
         if let Some((at, _)) = self.by_key.remove(&key) {
             self.by_time.remove(&(at, key));
         }
     }
 
-    /// When `key` is due.
+    /// Returns the deadline for `key`, if there is one.
     #[must_use]
     pub fn due(&self, key: &K) -> Option<Instant> {
         self.by_key.get(key).map(|(at, _)| *at)
     }
 
-    /// The earliest deadline.
+    /// Returns the earliest deadline.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.by_time.first().map(|(at, _)| *at)
     }
 
-    /// Takes out the earliest deadline that is due at `now` (inclusive).
+    /// Removes and returns the earliest timer if its deadline is at or before `now`.
     pub fn pop_due(&mut self, now: Instant) -> Option<(K, Trail)> {
         if self.by_time.first().is_none_or(|(at, _)| *at > now) {
             return None;
         }
         let (_, key) = self.by_time.pop_first()?;
-        let (_, trail) = self.by_key.remove(&key).expect("both tables hold the same keys");
+        let (_, trail) = self.by_key.remove(&key).expect("both indexes contain the same keys");
         Some((key, trail))
     }
 }

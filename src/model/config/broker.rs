@@ -1,4 +1,4 @@
-//! A server's configuration, brokers and controllers alike.
+//! Server configuration for both brokers and controllers.
 
 use super::declare::config;
 use super::policy::{MigrationPolicy, Names, Ratio};
@@ -6,168 +6,175 @@ use super::value::{LogDirs, Rack, ReplicaSelector};
 use crate::time::Duration;
 
 config! {
-    /// What a server may set; the defaults for its topics are a [`super::TopicConfig`] beside it.
+    /// The configuration of a broker or controller. The server's topic defaults are stored separately in a [`super::TopicConfig`].
     BrokerConfig {
-        /// How often a broker sends a heartbeat to the controller.
+        /// The interval between heartbeats from a broker to the controller.
         "broker.heartbeat.interval.ms" broker_heartbeat_interval: Duration = "2000" | "200" in 1..=INT,
-        /// How long the controller waits for a heartbeat before it fences the broker.
+        /// The time that the controller waits for a heartbeat before fencing the broker.
         "broker.session.timeout.ms" broker_session_timeout: Duration = "9000" | "900" in 1..=INT,
-        /// A follower that did not reach the leader's end for this long leaves the ISR.
+        /// The leader removes a follower from the ISR if the follower has not caught up to the leader's log end offset for this
+        /// long.
         "replica.lag.time.max.ms" replica_lag_time_max: Duration = "30000" | "3000" in 1..=LONG,
-        /// How long a leader parks a follower's fetch that finds nothing.
+        /// The maximum time that a leader delays a follower's fetch request when no data is available.
         "replica.fetch.wait.max.ms" replica_fetch_wait_max: Duration = "500" | "50" in 1..=INT,
-        /// How many bytes are worth answering a follower's fetch for.
+        /// The minimum number of bytes that a leader waits for before responding to a follower's fetch request.
         "replica.fetch.min.bytes" replica_fetch_min_bytes: u32 = "1" | "1" in 0..=INT,
-        /// How many bytes of one partition a follower fetches at once.
+        /// The maximum number of bytes per partition that a follower fetches in one request.
         "replica.fetch.max.bytes" replica_fetch_max_bytes: u32 = "1048576" | "1048576" in 0..=INT,
-        /// How many bytes a follower fetches at once.
+        /// The maximum total number of bytes that a follower fetches in one request.
         "replica.fetch.response.max.bytes" replica_fetch_response_max_bytes: u32 = "10485760" | "10485760" in 0..=INT,
-        /// How long a follower waits after a refused or failed fetch.
+        /// The time that a follower waits after a rejected or failed fetch.
         "replica.fetch.backoff.ms" replica_fetch_backoff: Duration = "1000" | "100" in 1..=INT,
-        /// How long a follower waits for an answer.
+        /// The time that a follower waits for a response from the leader.
         "replica.socket.timeout.ms" replica_socket_timeout: Duration = "30000" | "3000" in 1..=INT,
-        /// How many bytes a second a broker fetches of throttled replicas that are not in sync (KIP-73). Set while it runs.
+        /// The maximum rate, in bytes per second, at which a broker fetches throttled replicas that are out of sync (KIP-73). This
+        /// key is set dynamically.
         "follower.replication.throttled.rate" follower_throttled_rate: u64 = "9223372036854775807" | "9223372036854775807" in 1..=LONG,
-        /// How often a broker writes down the high watermarks.
+        /// The interval at which a broker checkpoints its high watermarks to disk.
         "replica.high.watermark.checkpoint.interval.ms" high_watermark_checkpoint_interval: Duration = "5000" | "500" in 1..=LONG,
-        /// How often a broker writes down up to where its logs are on disk, so that a start need not scan them.
+        /// The interval at which a broker checkpoints the recovery point of each log. Data below the recovery point is not scanned
+        /// at startup.
         "log.flush.offset.checkpoint.interval.ms" flush_offset_checkpoint_interval: Duration = "60000" | "6000" in 1..=INT,
-        /// How often a broker writes down where its logs begin.
+        /// The interval at which a broker checkpoints its log start offsets.
         "log.flush.start.offset.checkpoint.interval.ms" flush_start_offset_checkpoint_interval: Duration = "60000" | "6000" in 1..=INT,
-        /// How often a broker looks for logs that `flush.ms` wants flushed.
+        /// The interval at which a broker checks whether `flush.ms` requires any log to be flushed.
         "log.flush.scheduler.interval.ms" flush_scheduler_interval: Duration = "9223372036854775807" | "9223372036854775807" in 1..=LONG,
-        /// The log directories, each on a disk that fails alone; what they are called makes no difference here.
+        /// The log directories. Each directory is on a separate disk that can fail independently, and the simulator ignores the
+        /// directory names.
         "log.dirs" log_dirs: LogDirs = "/tmp/kafka-logs" | "/tmp/kafka-logs",
-        /// How long the active controller's followers wait for an answer to their fetch.
+        /// The time that a follower in the controller quorum waits for a fetch response from the active controller.
         "controller.quorum.fetch.timeout.ms" quorum_fetch_timeout: Duration = "2000" | "200" in 1..=INT,
-        /// How long a quorum request may take.
+        /// The timeout for requests within the controller quorum.
         "controller.quorum.request.timeout.ms" quorum_request_timeout: Duration = "2000" | "200" in 1..=INT,
-        /// How long a server waits before it repeats a quorum request.
+        /// The time that a server waits before retrying a quorum request.
         "controller.quorum.retry.backoff.ms" quorum_retry_backoff: Duration = "20" | "2" in 1..=INT,
-        /// How long the active controller may gather records before it syncs them.
+        /// The maximum time that the active controller accumulates records before flushing them to disk.
         "controller.quorum.append.linger.ms" quorum_append_linger: Duration = "25" | "2" in 0..=INT,
-        /// How long a voter without a leader waits before it stands for election, and a candidate for its votes; a random
-        /// part of as much again is added.
+        /// The time that a voter without a leader waits before starting an election, and that a candidate waits for votes. Random
+        /// jitter of up to the same amount is added.
         "controller.quorum.election.timeout.ms" quorum_election_timeout: Duration = "1000" | "100" in 1..=INT,
-        /// How long the least of the successors waits before it stands, when a leader resigns.
+        /// The time that the least preferred successor waits before starting an election after the leader resigns.
         "controller.quorum.election.backoff.max.ms" quorum_election_backoff_max: Duration = "1000" | "100" in 1..=INT,
-        /// How many bytes of the metadata log one answer to a fetch may hold; the first batch comes whole all the same.
+        /// The maximum number of bytes of the metadata log in one fetch response. The first batch is always returned in full.
         "controller.quorum.fetch.max.bytes" quorum_fetch_max_bytes: u32 = "1048576" | "1048576" in 1..=INT,
-        /// How many bytes of a snapshot are fetched at once.
+        /// The maximum number of snapshot bytes fetched in one request.
         "controller.quorum.fetch.snapshot.max.bytes" quorum_fetch_snapshot_max_bytes: u32 = "1048576" | "4096" in 1..=INT,
-        /// How large a segment file of the metadata log may grow.
+        /// The maximum size of a metadata log segment, in bytes.
         "metadata.log.segment.bytes" metadata_log_segment_bytes: u64 = "1073741824" | "16384" in 1024..=INT,
-        /// How often the active controller writes a record that changes nothing (KIP-835); 0: never.
+        /// The interval at which the active controller writes a no-op record (KIP-835). A value of 0 disables no-op records.
         "metadata.max.idle.interval.ms" metadata_max_idle_interval: Duration = "500" | "500" in 0..=INT,
-        /// After how many bytes of new metadata a snapshot is written.
+        /// The number of bytes of new metadata records that triggers a snapshot.
         "metadata.log.max.record.bytes.between.snapshots" snapshot_record_bytes: u64 = "20971520" | "16384" in 1..=LONG,
-        /// After how long a snapshot is written, if there is anything new; 0 is never.
+        /// The time after which a new snapshot is written if the metadata has changed. A value of 0 disables time-based snapshots.
         "metadata.log.max.snapshot.interval.ms" snapshot_interval: Duration = "3600000" | "360000" in 0..=LONG,
-        /// How long a broker that starts tries to register before it ends itself.
+        /// The maximum time that a starting broker tries to register with the controller before exiting.
         "initial.broker.registration.timeout.ms" initial_registration_timeout: Duration = "60000" | "6000" in 1..=INT,
-        /// How long a broker waits for the controller's answer to a registration, heartbeat or proposal.
+        /// The time that a broker waits for the controller's response to a registration, a heartbeat or a proposed ISR change.
         "controller.socket.timeout.ms" controller_socket_timeout: Duration = "30000" | "3000" in 1..=INT,
-        /// Where the broker stands (KIP-36).
+        /// The rack of the broker (KIP-36).
         "broker.rack" broker_rack: Option<Rack> = "" | "",
-        /// How a leader chooses the replica that a consumer should read from (KIP-392).
+        /// The policy that a leader uses to select a consumer's preferred read replica (KIP-392).
         "replica.selector.class" replica_selector: ReplicaSelector = "LeaderSelector" | "LeaderSelector",
-        /// How many bytes a single request may have.
+        /// The maximum size of a request, in bytes.
         "socket.request.max.bytes" socket_request_max_bytes: u32 = "104857600" | "104857600" in 1..=INT,
-        /// Whether leadership goes back to preferred replicas by itself.
+        /// Whether the controller automatically moves leadership back to the preferred replicas.
         "auto.leader.rebalance.enable" auto_leader_rebalance: bool = "true" | "true",
-        /// How often the controller looks whether it should, in seconds.
+        /// The interval, in seconds, at which the controller checks for partitions that are not led by their preferred replica.
         "leader.imbalance.check.interval.seconds" leader_imbalance_check_interval: u32 = "300" | "30" in 1..=INT,
-        /// Without effect: the controller of KRaft gives back every leadership that is out of place.
+        /// This key has no effect, because the KRaft controller rebalances every partition that is not led by its preferred
+        /// replica.
         "leader.imbalance.per.broker.percentage" leader_imbalance_percentage: u32 = "10" | "10" in 0..=INT,
-        /// How often the controller elects leaders uncleanly where a topic came to allow it.
+        /// The interval at which the controller attempts unclean leader elections for topics that have since enabled them.
         "unclean.leader.election.interval.ms" unclean_leader_election_interval: Duration = "300000" | "30000" in 1..=LONG,
-        /// How often retention looks for segments that are due.
+        /// The interval at which a broker checks for segments that are eligible for deletion.
         "log.retention.check.interval.ms" retention_check_interval: Duration = "300000" | "30000" in 1..=LONG,
-        /// How long an idempotent producer may be silent before brokers forget its sequences.
+        /// The time after which brokers discard the sequence numbers of an inactive idempotent producer.
         "producer.id.expiration.ms" producer_id_expiration: Duration = "86400000" | "8640000" in 1..=INT,
-        /// How long after a broker's start the first look at retention, cleaning and checkpoints waits.
+        /// The delay between broker startup and the first run of the retention, log cleaning and checkpoint tasks.
         "log.initial.task.delay.ms" initial_task_delay: Duration = "30000" | "3000" in 0..=LONG,
-        /// Whether logs are compacted at all.
+        /// Whether log compaction is enabled.
         "log.cleaner.enable" cleaner_enable: bool = "true" | "true",
-        /// How long the cleaner waits when it found nothing to clean.
+        /// The time that the log cleaner sleeps when there is nothing to clean.
         "log.cleaner.backoff.ms" cleaner_backoff: Duration = "15000" | "1000" in 1..=LONG,
-        /// How many bytes the cleaner has for its map from keys to offsets: 24 for each key.
+        /// The size, in bytes, of the log cleaner's key-to-offset map. Each key takes 24 bytes.
         "log.cleaner.dedupe.buffer.size" cleaner_dedupe_buffer: u64 = "134217728" | "134217728" in 24..=LONG,
-        /// How full that map may become.
+        /// The maximum load factor of the log cleaner's key-to-offset map.
         "log.cleaner.io.buffer.load.factor" cleaner_load_factor: Ratio = "0.9" | "0.9",
-        /// How many bytes the cleaner reads at once; a larger batch makes it read more.
+        /// The number of bytes that the log cleaner reads at a time. The buffer grows if a batch is larger.
         "log.cleaner.io.buffer.size" cleaner_io_buffer: u64 = "524288" | "524288" in 1..=INT,
-        /// How long the first rebalance of a new group waits for more members.
+        /// The time that the first rebalance of a new group waits for more members to join.
         "group.initial.rebalance.delay.ms" group_initial_rebalance_delay: Duration = "3000" | "300" in 0..=INT,
-        /// The shortest session time-out that a classic member may have.
+        /// The minimum session timeout allowed for a member of a classic group.
         "group.min.session.timeout.ms" group_min_session_timeout: Duration = "6000" | "600" in 1..=INT,
-        /// The longest.
+        /// The maximum session timeout allowed for a member of a classic group.
         "group.max.session.timeout.ms" group_max_session_timeout: Duration = "1800000" | "180000" in 1..=INT,
-        /// How many members a classic group may have.
+        /// The maximum number of members in a classic group.
         "group.max.size" group_max_size: u32 = "2147483647" | "2147483647" in 1..=INT,
-        /// After this much silence a member of the consumer protocol is out (KIP-848).
+        /// The session timeout for group members that use the consumer protocol (KIP-848).
         "group.consumer.session.timeout.ms" group_consumer_session_timeout: Duration = "45000" | "4500" in 1..=INT,
-        /// How often a member of the consumer protocol says that it is alive.
+        /// The heartbeat interval for group members that use the consumer protocol.
         "group.consumer.heartbeat.interval.ms" group_consumer_heartbeat_interval: Duration = "5000" | "500" in 1..=INT,
-        /// How long after one assignment of the consumer protocol the next one is made at the earliest (KIP-1263).
+        /// The minimum interval between assignment updates for a group that uses the consumer protocol (KIP-1263).
         "group.consumer.assignment.interval.ms" group_consumer_assignment_interval: Duration = "1000" | "100" in 0..=INT,
-        /// How many members a group of the consumer protocol may have.
+        /// The maximum number of members in a group that uses the consumer protocol.
         "group.consumer.max.size" group_consumer_max_size: u32 = "2147483647" | "2147483647" in 1..=INT,
-        /// The coordinator's own assignors, the default first.
+        /// The server-side assignors. The first assignor in the list is the default.
         "group.consumer.assignors" group_consumer_assignors: Names = "uniform,range" | "uniform,range",
-        /// Whether a group may go from one protocol to the other while it lives.
+        /// Whether a running group can migrate between the classic and consumer protocols.
         "group.consumer.migration.policy" group_consumer_migration: MigrationPolicy = "bidirectional" | "bidirectional",
-        /// How many partitions `__consumer_offsets` is made with.
+        /// The number of partitions in `__consumer_offsets`.
         "offsets.topic.num.partitions" offsets_topic_partitions: u32 = "50" | "4" in 1..=INT,
-        /// How many replicas it is made with.
+        /// The replication factor of `__consumer_offsets`.
         "offsets.topic.replication.factor" offsets_topic_replication: u32 = "3" | "3" in 1..=SHORT,
-        /// How large its segments may grow.
+        /// The segment size of `__consumer_offsets`, in bytes.
         "offsets.topic.segment.bytes" offsets_topic_segment_bytes: u64 = "104857600" | "16384" in 1024..=INT,
-        /// How long offsets are kept after their group became empty (KIP-211), in minutes.
+        /// The time, in minutes, that committed offsets are retained after their group becomes empty (KIP-211).
         "offsets.retention.minutes" offsets_retention_minutes: u32 = "10080" | "1008" in 1..=INT,
-        /// How often the coordinator looks for offsets that are too old.
+        /// The interval at which the group coordinator checks for expired offsets.
         "offsets.retention.check.interval.ms" offsets_retention_check_interval: Duration = "600000" | "60000" in 1..=LONG,
-        /// How long the note on a committed offset may be.
+        /// The maximum size of the metadata string attached to a committed offset.
         "offset.metadata.max.bytes" offset_metadata_max_bytes: u32 = "4096" | "4096" in 0..=INT,
-        /// How long a commit may wait for its replicas.
+        /// The maximum time that an offset commit waits for replication.
         "offsets.commit.timeout.ms" offsets_commit_timeout: Duration = "5000" | "500" in 1..=INT,
-        /// How many partitions `__transaction_state` is made with.
+        /// The number of partitions in `__transaction_state`.
         "transaction.state.log.num.partitions" transactions_topic_partitions: u32 = "50" | "4" in 1..=INT,
-        /// How many replicas it is made with.
+        /// The replication factor of `__transaction_state`.
         "transaction.state.log.replication.factor" transactions_topic_replication: u32 = "3" | "3" in 1..=SHORT,
-        /// Its `min.insync.replicas`.
+        /// The `min.insync.replicas` setting of `__transaction_state`.
         "transaction.state.log.min.isr" transactions_topic_min_isr: u32 = "2" | "2" in 1..=INT,
-        /// How large its segments may grow.
+        /// The segment size of `__transaction_state`, in bytes.
         "transaction.state.log.segment.bytes" transactions_topic_segment_bytes: u64 = "104857600" | "16384" in 1024..=INT,
-        /// The longest `transaction.timeout.ms` that a producer may have.
+        /// The maximum `transaction.timeout.ms` that a producer may request.
         "transaction.max.timeout.ms" transaction_max_timeout: Duration = "900000" | "90000" in 1..=INT,
-        /// How often the coordinator looks for transactions that are open for too long.
+        /// The interval at which the transaction coordinator aborts transactions that have timed out.
         "transaction.abort.timed.out.transaction.cleanup.interval.ms" transaction_abort_interval: Duration = "10000" | "1000" in 1..=INT,
-        /// After this time without a transaction an id is forgotten.
+        /// The time after which an unused transactional id expires.
         "transactional.id.expiration.ms" transactional_id_expiration: Duration = "604800000" | "60480000" in 1..=INT,
-        /// How often the coordinator looks for such ids.
+        /// The interval at which the transaction coordinator removes expired transactional ids.
         "transaction.remove.expired.transaction.cleanup.interval.ms" transaction_expiry_interval: Duration = "3600000" | "360000" in 1..=INT,
-        /// How long a broker waits for the answer of another broker about a transaction.
+        /// The time that a broker waits for another broker's response to a transaction request.
         "request.timeout.ms" request_timeout: Duration = "30000" | "3000" in 1..=INT,
-        /// How long a new connection may take to come about. Each failure doubles it.
+        /// The initial timeout for establishing a connection. The timeout doubles after each failure.
         "socket.connection.setup.timeout.ms" connection_setup_timeout: Duration = "10000" | "1000" in 1..=LONG,
-        /// How long it may take at most.
+        /// The maximum timeout for establishing a connection.
         "socket.connection.setup.timeout.max.ms" connection_setup_timeout_max: Duration = "30000" | "3000" in 1..=LONG,
-        /// Whether a topic is made when a client asks for it by its name.
+        /// Whether a topic is created automatically when a client requests it by name.
         "auto.create.topics.enable" auto_create_topics: bool = "true" | "true",
-        /// How many partitions a topic has that is made so.
+        /// The number of partitions in an automatically created topic.
         "num.partitions" num_partitions: u32 = "1" | "1" in 1..=INT,
-        /// How many replicas.
+        /// The replication factor of an automatically created topic.
         "default.replication.factor" default_replication_factor: u32 = "1" | "1" in 1..=SHORT,
-        /// With any name, requests are judged by the ACLs, as `StandardAuthorizer` does. A scenario with `[[users]]` has it.
+        /// Any non-empty value enables ACL checks that follow the rules of `StandardAuthorizer`. A scenario with `[[users]]` sets
+        /// this key automatically.
         "authorizer.class.name" authorizer: String = "" | "",
-        /// The principals that may do everything, with semicolons between them: `User:alice;User:bob`.
+        /// A semicolon-separated list of principals that bypass all ACL checks, such as `User:alice;User:bob`.
         "super.users" super_users: String = "" | "",
-        /// Whether everybody may use a resource that has no ACL at all.
+        /// Whether every principal may access a resource that has no ACLs.
         "allow.everyone.if.no.acl.found" allow_everyone: bool = "false" | "false",
-        /// After how long a client has to show its password again on an open connection (KIP-368); 0: never.
+        /// The time after which a client must reauthenticate on an open connection (KIP-368). A value of 0 disables
+        /// reauthentication.
         "connections.max.reauth.ms" max_reauth: Duration = "0" | "0" in 0..=LONG,
-        /// How long a client waits to hear that its login has failed (KIP-306).
+        /// The delay before a broker reports an authentication failure to the client (KIP-306).
         "connection.failed.authentication.delay.ms" failed_authentication_delay: Duration = "100" | "100" in 0..=INT,
     }
 }

@@ -1,4 +1,4 @@
-//! A consumer's configuration.
+//! Consumer configuration.
 
 use super::declare::config;
 use super::policy::{AutoOffsetReset, GroupProtocol, IsolationLevel, Strategies};
@@ -6,61 +6,61 @@ use super::value::Rack;
 use crate::time::Duration;
 
 config! {
-    /// What a consumer may set.
+    /// The configuration of a consumer.
     ConsumerConfig {
-        /// What to do without a valid position.
+        /// The reset policy that applies when the consumer has no valid position.
         "auto.offset.reset" auto_offset_reset: AutoOffsetReset = "latest" | "latest",
-        /// How many bytes are worth an answer.
+        /// The minimum number of bytes that the broker waits for before responding to a fetch request.
         "fetch.min.bytes" fetch_min_bytes: u32 = "1" | "1" in 0..=INT,
-        /// How long the leader may wait for them.
+        /// The maximum time that the broker waits for `fetch.min.bytes` of data.
         "fetch.max.wait.ms" fetch_max_wait: Duration = "500" | "50" in 1..=INT,
-        /// How many bytes one answer may hold.
+        /// The maximum number of bytes in a fetch response.
         "fetch.max.bytes" fetch_max_bytes: u32 = "52428800" | "52428800" in 0..=INT,
-        /// How many bytes of one partition one answer may hold.
+        /// The maximum number of bytes per partition in a fetch response.
         "max.partition.fetch.bytes" max_partition_fetch_bytes: u32 = "1048576" | "1048576" in 0..=INT,
-        /// Where the consumer stands, to be sent to a replica nearby (KIP-392).
+        /// The consumer's rack, which lets the leader redirect the consumer to a nearby replica (KIP-392).
         "client.rack" client_rack: Option<Rack> = "" | "",
-        /// How many records one poll returns at most.
+        /// The maximum number of records returned by one poll.
         "max.poll.records" max_poll_records: u32 = "500" | "500" in 1..=INT,
-        /// Whether batches' checksums are verified.
+        /// Whether the consumer verifies batch checksums.
         "check.crcs" check_crcs: bool = "true" | "true",
-        /// How long one request may wait for its answer.
+        /// The maximum time that the consumer waits for the response to a request.
         "request.timeout.ms" request_timeout: Duration = "30000" | "3000" in 1..=INT,
-        /// How long a new connection may take to come about. Each failure doubles it.
+        /// The initial timeout for establishing a connection. The timeout doubles after each failure.
         "socket.connection.setup.timeout.ms" connection_setup_timeout: Duration = "10000" | "1000" in 1..=LONG,
-        /// How long it may take at most.
+        /// The maximum timeout for establishing a connection.
         "socket.connection.setup.timeout.max.ms" connection_setup_timeout_max: Duration = "30000" | "3000" in 1..=LONG,
-        /// How long to wait before the first retry.
+        /// The backoff before the first retry.
         "retry.backoff.ms" retry_backoff: Duration = "100" | "10" in 1..=LONG,
-        /// How long to wait before a retry at most; each doubles the wait.
+        /// The maximum backoff between retries. The backoff doubles after each retry.
         "retry.backoff.max.ms" retry_backoff_max: Duration = "1000" | "100" in 1..=LONG,
-        /// After this long the metadata is requested again.
+        /// The time after which the consumer refreshes its metadata.
         "metadata.max.age.ms" metadata_max_age: Duration = "300000" | "30000" in 1..=LONG,
-        /// The group it reads with; none reads alone.
+        /// The consumer group to join. A consumer without a group id runs standalone.
         "group.id" group_id: Option<Rack> = "" | "",
-        /// Which protocol it speaks with its coordinator.
+        /// The group protocol that the consumer uses with its coordinator.
         "group.protocol" group_protocol: GroupProtocol = "classic" | "classic",
-        /// Its static name: who comes back under it gets its partitions back (KIP-345).
+        /// The id of a static member. A consumer that rejoins with the same id gets its partitions back (KIP-345).
         "group.instance.id" group_instance_id: Option<Rack> = "" | "",
-        /// The coordinator's assignor it wants (KIP-848).
+        /// The server-side assignor that the consumer prefers (KIP-848).
         "group.remote.assignor" group_remote_assignor: Option<Rack> = "" | "",
-        /// The assignors it knows, the dearest first (classic).
+        /// The assignors that the consumer supports, in order of preference (classic protocol).
         "partition.assignment.strategy" assignment_strategy: Strategies = "range,cooperative-sticky" | "range,cooperative-sticky",
-        /// After this much silence it is out (classic).
+        /// The coordinator removes the consumer from the group if it receives no heartbeat for this long (classic protocol).
         "session.timeout.ms" session_timeout: Duration = "45000" | "4500" in 1..=INT,
-        /// How often it says that it is alive (classic).
+        /// The interval between heartbeats to the group coordinator (classic protocol).
         "heartbeat.interval.ms" heartbeat_interval: Duration = "3000" | "300" in 1..=INT,
-        /// After this long without a poll it leaves its group.
+        /// The consumer leaves its group if the application does not poll for this long.
         "max.poll.interval.ms" max_poll_interval: Duration = "300000" | "30000" in 1..=INT,
-        /// Whether it commits by itself what earlier polls returned.
+        /// Whether the consumer automatically commits the offsets of records returned by earlier polls.
         "enable.auto.commit" enable_auto_commit: bool = "true" | "true",
-        /// How often.
+        /// The interval between automatic offset commits.
         "auto.commit.interval.ms" auto_commit_interval: Duration = "5000" | "500" in 1..=INT,
-        /// Whether it reads what transactions have not committed.
+        /// Whether the consumer receives records from open and aborted transactions.
         "isolation.level" isolation_level: IsolationLevel = "read_uncommitted" | "read_uncommitted",
-        /// Whether a topic it asks for may be made.
+        /// Whether the consumer's metadata requests may trigger automatic topic creation.
         "allow.auto.create.topics" allow_auto_create_topics: bool = "true" | "true",
-        /// How long a call of the application may wait for its answer.
+        /// The default timeout for blocking calls on the consumer.
         "default.api.timeout.ms" default_api_timeout: Duration = "60000" | "6000" in 0..=INT,
     }
 }

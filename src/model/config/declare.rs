@@ -1,24 +1,24 @@
-//! A macro that makes a struct from a list of keys, with defaults for each profile and access by key.
+//! A macro that generates a configuration struct from a list of keys, with defaults for each profile and access by key name.
 
 use thiserror::Error;
 
-/// Why a setting was rejected.
+/// An error from setting a configuration key.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConfigError {
-    /// This configuration has no modelled key of that name.
+    /// The configuration has no modeled key with this name.
     #[error("unknown key `{0}`")]
     UnknownKey(String),
     #[error("`{key}` cannot be `{value}`: {why}")]
     BadValue {
         key: &'static str,
-        /// The rejected text.
+        /// The rejected value.
         value: String,
-        /// Which values are valid.
+        /// A description of the valid values.
         why: String,
     },
 }
 
-/// A modelled key.
+/// A configuration key that the simulator models.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Key {
     pub name: &'static str,
@@ -26,20 +26,20 @@ pub struct Key {
     pub doc: &'static str,
     /// The default in Kafka.
     pub kafka: &'static str,
-    /// The default in the profile `fast`.
+    /// The default in the `fast` profile.
     pub fast: &'static str,
-    /// The bounds of a number, inclusive.
+    /// The inclusive bounds of a numeric key.
     pub range: Option<(i64, i64)>,
 }
 
-/// The maximum of Kafka's type `int`.
+/// The maximum value of Kafka's `int` type.
 pub const INT: i64 = i32::MAX as i64;
-/// The maximum of Kafka's type `long`.
+/// The maximum value of Kafka's `long` type.
 pub const LONG: i64 = i64::MAX;
-/// The maximum of Kafka's type `short`.
+/// The maximum value of Kafka's `short` type.
 pub const SHORT: i64 = i16::MAX as i64;
 
-/// The range in the row of a key, if it has one.
+/// Returns the range given in a key's declaration, if any.
 pub(super) const fn bounds(given: &[(i64, i64)]) -> Option<(i64, i64)> {
     match given {
         [range, ..] => Some(*range),
@@ -47,8 +47,8 @@ pub(super) const fn bounds(given: &[(i64, i64)]) -> Option<(i64, i64)> {
     }
 }
 
-/// Declares a configuration: `"kafka.key" field: Type = "Kafka's default" | "default in fast" in 1..=INT`, each with its doc
-/// comment. The range is that of a number.
+/// Declares a configuration struct. Each entry has a doc comment and the form
+/// `"kafka.key" field: Type = "Kafka's default" | "default in fast" in 1..=INT`. Only numeric keys have a range.
 macro_rules! config {
     (
         $(#[doc = $struct_doc:literal])+
@@ -61,7 +61,7 @@ macro_rules! config {
         pub struct $name { $($(#[doc = $doc])+ pub $field: $type),* }
 
         impl $name {
-            /// Every modelled key.
+            /// All modeled keys.
             pub const KEYS: &[$crate::config::Key] = &[$($crate::config::Key {
                 name: $key,
                 doc: concat!($($doc),+),
@@ -70,17 +70,17 @@ macro_rules! config {
                 range: $crate::config::declare::bounds(&[$(($low, $crate::config::declare::$high))?]),
             }),*];
 
-            /// The defaults of a profile.
+            /// Returns the default configuration for a profile.
             #[must_use]
             pub fn of(profile: $crate::config::Profile) -> Self {
                 let pick = |kafka, fast| match profile {
                     $crate::config::Profile::Kafka => kafka,
                     $crate::config::Profile::Fast => fast,
                 };
-                Self { $($field: $crate::config::Value::parse(pick($kafka, $fast)).expect("defaults are well formed")),* }
+                Self { $($field: $crate::config::Value::parse(pick($kafka, $fast)).expect("the declared defaults are valid")),* }
             }
 
-            /// The value of a key as text; `None` if the key is not modelled here.
+            /// Returns the value of a key as text, or `None` if the key is not modeled.
             #[must_use]
             pub fn get(&self, key: &str) -> Option<String> {
                 match key {
@@ -89,7 +89,8 @@ macro_rules! config {
                 }
             }
 
-            /// Errors: [`ConfigError`](crate::config::ConfigError).
+            /// Sets a key from its text value. Returns a [`ConfigError`](crate::config::ConfigError) if the key is unknown or the
+            /// value is invalid.
             pub fn set(&mut self, key: &str, value: &str) -> Result<(), $crate::config::ConfigError> {
                 match key {
                     $($key => {

@@ -1,9 +1,10 @@
-//! What a group of the consumer protocol may set for itself (KIP-848). The controller checks the keys, and the coordinator uses the values.
+//! Per-group configuration for the consumer protocol (KIP-848). The controller validates the keys, and the group coordinator uses
+//! the values.
 
 use super::BrokerConfig;
 use crate::time::Duration;
 
-/// The times that a group may set for itself: the broker's, or its own.
+/// The effective timing settings of a group: the broker's defaults with the group's overrides applied.
 #[derive(Clone, Copy, Debug)]
 pub struct GroupTimings {
     pub session_timeout: Duration,
@@ -12,11 +13,11 @@ pub struct GroupTimings {
 }
 
 impl GroupTimings {
-    /// The keys of groups, in the order of the fields.
+    /// The names of the per-group keys, in field order.
     pub const KEYS: [&str; 3] =
         ["consumer.session.timeout.ms", "consumer.heartbeat.interval.ms", "consumer.assignment.interval.ms"];
 
-    /// `own`: the configuration of the group, whose values are whole ms.
+    /// Applies the group's overrides in `own`, whose values are in whole milliseconds, to the broker's defaults.
     #[must_use]
     pub fn new<'a>(config: &BrokerConfig, own: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut timings = Self {

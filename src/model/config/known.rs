@@ -1,13 +1,17 @@
-//! All keys that a scenario or a client may name, from one table: `kafka-4.3.0.tsv` beside this file. Those that are not modelled (the
-//! structs beside this file) are accepted, and listed in the verdict as "no effect here".
+//! All configuration keys that a scenario or client may use, read from `kafka-4.3.0.tsv` in this directory. The structs in the
+//! neighboring modules hold the modeled keys. All other keys are accepted, and the verdict lists them as having no effect.
 //!
-//! A row has the key's owner, name, type, default and range, parted by tabs; `yes` behind them marks a key that a broker does not list in
-//! DescribeConfigs (`ConfigKey.internalConfig`). `null` is Kafka's null, `""` an empty text, `required` a key without a default, `-` no
-//! range. A few lines of Java printed the rows from Apache Kafka 4.3.0: every `ConfigKey` of `KafkaConfig.configDef()`,
-//! `LogConfig.configDefCopy()`, `ProducerConfig.configDef()` and `ConsumerConfig.configDef()`, the default through
-//! `ConfigDef.convertToString` (classes without the word `class`), the range as its validator prints itself.
+//! Each row contains a key's owner, name, type, default and range, separated by tabs. A trailing `yes` marks a key that brokers
+//! omit from DescribeConfigs responses (`ConfigKey.internalConfig`). In the table, `null` is Kafka's null, `""` is an empty string,
+//! `required` marks a key without a default, and `-` marks a key without a range.
 //!
-//! The rows of the type `undefined` at its end are keys that those four do not define, with the reason in the place of the range.
+//! A short Java program generated the rows from Apache Kafka 4.3.0. The program printed every `ConfigKey` in
+//! `KafkaConfig.configDef()`, `LogConfig.configDefCopy()`, `ProducerConfig.configDef()` and `ConsumerConfig.configDef()`. Defaults
+//! were formatted with `ConfigDef.convertToString` (with the word `class` removed from class names), and each range is the string
+//! form of the key's validator.
+//!
+//! The rows of type `undefined` at the end of the table are keys that those four `ConfigDef`s do not define. In these rows, the
+//! range column explains why the key is listed.
 
 use std::sync::LazyLock;
 
@@ -15,39 +19,40 @@ use super::Owner;
 
 const TABLE: &str = include_str!("kafka-4.3.0.tsv");
 
-/// The keys of servers without effect here, sorted by name.
+/// The server keys that have no effect in the simulator, sorted by name.
 pub static BROKER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Broker));
-/// Those of topics.
+/// The topic keys that have no effect in the simulator, sorted by name.
 pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Topic));
-/// Those of producers.
+/// The producer keys that have no effect in the simulator, sorted by name.
 pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Producer));
-/// Those of consumers.
+/// The consumer keys that have no effect in the simulator, sorted by name.
 pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Consumer));
-/// Those of groups.
+/// The group keys that have no effect in the simulator.
 pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_of("group").map(|row| row.name).collect());
 
-/// A key, with the texts of its row.
+/// One row of the table of configuration keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
     pub name: &'static str,
-    /// The type in lower case: `long`, `list`.
+    /// The type in lowercase, such as `long` or `list`.
     pub kind: &'static str,
     pub default: &'static str,
-    /// The valid values as their validator prints them: `[1,...]`, `[0,...,1]`, `[compact, delete]`, or `-`.
+    /// The valid values as Kafka's validator prints them, such as `[1,...]`, `[0,...,1]` or `[compact, delete]`. A key without a
+    /// validator has `-`.
     pub range: &'static str,
-    /// A broker does not list it.
+    /// Whether brokers omit the key from DescribeConfigs responses.
     pub is_internal: bool,
 }
 
 impl Row {
-    /// Whether Apache Kafka 4.3.0 defines the key. Only then it has a type, a default and a range.
+    /// Returns whether Apache Kafka 4.3.0 defines the key. Only defined keys have a type, a default and a range.
     #[must_use]
     pub fn is_defined(&self) -> bool {
         self.kind != "undefined"
     }
 }
 
-/// All keys of an owner, modelled or not.
+/// Returns all keys of `owner`, including keys that are not modeled.
 pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
     rows_of(owner.word())
 }

@@ -1,12 +1,10 @@
-//! Classifies configuration keys: modelled, known to Kafka but without effect here, or unknown.
-//!
-//! Called by: the scenario reader, for every key of every `config` table and every `--set`.
+//! Classifies a configuration key as modeled, known to Kafka but without effect in the simulator, or unknown.
 
 use super::declare::Key;
 use super::nearest::nearest;
 use super::{BrokerConfig, ConsumerConfig, ProducerConfig, TopicConfig, known};
 
-/// What a configuration belongs to.
+/// The kind of component that a configuration belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Owner {
     /// A broker or a controller.
@@ -19,43 +17,43 @@ pub enum Owner {
 /// The result of looking up a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookup {
-    /// A key that has its effect here.
+    /// A key that the simulator models.
     Modelled(&'static Key),
-    /// A server's key for the default of this topic key.
+    /// A server key that sets the default for a topic key.
     TopicDefault(&'static Synonym),
-    /// A key of Kafka's that has no effect here.
+    /// A Kafka key that has no effect in the simulator.
     Known,
-    /// Not a key of Kafka's.
+    /// A key that Kafka does not define.
     Unknown(Hint),
 }
 
-/// What may be meant by an unknown key.
+/// A suggestion for correcting an unknown key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
     /// A key with a similar name.
     Nearest(&'static str),
-    /// The server's name of this topic key.
+    /// The server-level name of the topic key that the user wrote.
     ServerName(&'static str),
-    /// The topic's name of this server key.
+    /// The topic-level name of the server key that the user wrote.
     TopicName(&'static str),
-    /// It is a key of this other owner.
+    /// The key is valid, but belongs to a different kind of component.
     BelongsTo(Owner),
     Nothing,
 }
 
-/// A server's key for the default of a topic key.
+/// A server key that sets the default for a topic key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Synonym {
     pub server: &'static str,
     pub topic: &'static str,
-    /// How many of the topic's units make one of the server's (3,600,000 for hours and ms).
+    /// The factor that converts the server key's unit to the topic key's unit, such as 3,600,000 for hours to milliseconds.
     pub factor: u64,
 }
 
 macro_rules! synonyms {
     ($($server:literal => $topic:literal $(x $factor:literal)?),* $(,)?) => {
-        /// The servers' keys for defaults of topics. If there are several, later ones override earlier ones (`log.roll.ms`
-        /// overrides `log.roll.hours`). Source: Kafka's `ServerTopicConfigSynonyms`.
+        /// The server keys that set topic defaults. If several keys map to the same topic key, later entries take precedence
+        /// (`log.roll.ms` overrides `log.roll.hours`). Source: Kafka's `ServerTopicConfigSynonyms`.
         pub const SYNONYMS: &[Synonym] = &[$(Synonym { server: $server, topic: $topic, factor: 1 $(* $factor)? }),*];
     };
 }
@@ -89,7 +87,7 @@ synonyms! {
 impl Owner {
     pub const ALL: [Self; 4] = [Self::Broker, Self::Topic, Self::Producer, Self::Consumer];
 
-    /// The name in scenarios.
+    /// Returns the name used in scenario files.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -100,7 +98,7 @@ impl Owner {
         }
     }
 
-    /// The modelled keys.
+    /// Returns the modeled keys.
     #[must_use]
     pub fn keys(self) -> &'static [Key] {
         match self {
@@ -111,7 +109,7 @@ impl Owner {
         }
     }
 
-    /// The keys without effect here.
+    /// Returns the keys that have no effect in the simulator.
     #[must_use]
     pub fn known(self) -> &'static [&'static str] {
         match self {
@@ -122,13 +120,13 @@ impl Owner {
         }
     }
 
-    /// The keys for defaults of topics.
+    /// Returns the keys that set topic defaults.
     #[must_use]
     pub fn synonyms(self) -> &'static [Synonym] {
         if self == Self::Broker { SYNONYMS } else { &[] }
     }
 
-    /// All keys, the modelled ones first.
+    /// Returns the names of all keys, starting with the modeled keys.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         let modelled = self.keys().iter().map(|key| key.name);
         modelled.chain(self.synonyms().iter().map(|synonym| synonym.server)).chain(self.known().iter().copied())
@@ -146,18 +144,19 @@ impl Owner {
     }
 
     fn hint(self, name: &str) -> Hint {
-        // From the last, because that is the name which overrides the others.
+        // Search backward, because the last synonym takes precedence over the others.
         if let Some(synonym) = SYNONYMS.iter().rev().find(|synonym| self == Self::Broker && synonym.topic == name) {
             return Hint::ServerName(synonym.server);
         }
-        // Kafka's one irregular name: everything else about segments is called `log.segment.…` by servers.
+        // `log.roll.ms` is Kafka's one irregular name. All other server keys for segments start with `log.segment.`.
         if self == Self::Broker && name == "log.segment.ms" {
             return Hint::ServerName("log.roll.ms");
         }
         if let Some(synonym) = SYNONYMS.iter().find(|synonym| self == Self::Topic && synonym.server == name) {
             return Hint::TopicName(synonym.topic);
         }
-        // Before similar names: a key of another owner is spelt correctly, but in the wrong table.
+        // Check other owners before looking for similar names, because the key may be spelled correctly but placed in the wrong
+        // table.
         if let Some(owner) = Self::ALL.into_iter().find(|owner| owner.names().any(|other| other == name)) {
             return Hint::BelongsTo(owner);
         }
@@ -216,7 +215,7 @@ mod tests {
             assert!(matches!(Owner::Topic.lookup(synonym.topic), Lookup::Modelled(_)), "{}", synonym.topic);
             assert!(matches!(Owner::Broker.lookup(synonym.server), Lookup::TopicDefault(_)), "{}", synonym.server);
         }
-        // Throttled replicas are listed for each topic alone.
+        // Throttled replicas can be listed only per topic, so that key has no server default.
         let with_default = TopicConfig::KEYS.iter().filter(|key| key.name != "follower.replication.throttled.replicas");
         for key in with_default {
             assert!(SYNONYMS.iter().any(|synonym| synonym.topic == key.name), "{}", key.name);
@@ -239,8 +238,8 @@ mod tests {
         assert_eq!(Owner::Topic.lookup("remote.storage.enable"), Lookup::Known);
     }
 
-    /// KAFKA.md section 5, written down a second time on purpose. A key that it does not name keeps Kafka's default or has
-    /// a tenth of it.
+    /// This test deliberately duplicates the defaults in section 5 of KAFKA.md. Any key that is not listed must use Kafka's default
+    /// or one tenth of it.
     #[test]
     fn the_profile_fast_is_exactly_what_the_design_says() {
         let fast: &[(Owner, &str, &str)] = &[

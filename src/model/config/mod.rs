@@ -1,9 +1,9 @@
-//! Configuration: Kafka's own keys, values and defaults, and the two profiles.
+//! Kafka's configuration keys, value types and defaults, and the two profiles of defaults.
 //!
-//! A key is of one of three kinds: *modelled* (a field of one of the structs here), *known* (Kafka's own, accepted, without
-//! effect here: [`known`]), or unknown (an error that names the nearest key).
+//! A key is *modeled* if it is a field of one of the structs in this module. A key is *known* if Kafka defines it but it has no
+//! effect in the simulator (see [`known`]). Any other key is unknown and produces an error that suggests the closest valid key.
 //!
-//! Invariant: a key, its field, its default in both profiles and its sentence stand in one place: the list in its file.
+//! Invariant: each key's name, field, description and defaults for both profiles are declared together in a single list entry.
 
 mod broker;
 mod consumer;

@@ -1,6 +1,7 @@
-//! Suggestions for misspelt words.
+//! Suggestions for misspelled words.
 
-/// The word with the fewest edits to `wrong` (a letter added, removed or replaced, or two swapped), if these are few enough.
+/// Returns the word with the smallest edit distance to `wrong`, or `None` if no word is close enough. An edit inserts, deletes or
+/// replaces a character, or swaps two adjacent characters.
 #[must_use]
 pub fn nearest<'a>(wrong: &str, words: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let limit = wrong.chars().count() / 3 + 1;
@@ -8,7 +9,7 @@ pub fn nearest<'a>(wrong: &str, words: impl IntoIterator<Item = &'a str>) -> Opt
     near.filter(|(edits, _)| *edits <= limit).map(|(_, word)| word)
 }
 
-/// The optimal string alignment distance, without regard to case. Only the first 96 letters count.
+/// Returns the case-insensitive optimal string alignment distance. Only the first 96 characters are compared.
 fn distance(left: &str, right: &str) -> usize {
     const LONGEST: usize = 96;
     let left: Vec<char> = left.to_lowercase().chars().take(LONGEST).collect();

@@ -1,10 +1,10 @@
-//! The types of values for groups, retention and cleaning.
+//! Configuration value types for consumer groups, retention and compaction.
 
 use super::value::{Value, words};
 use crate::ids::{BrokerId, PartitionIndex};
 use crate::time::Duration;
 
-/// A number of bytes; `None` is unlimited, which Kafka writes as -1.
+/// A size limit in bytes. `None` means unlimited, which Kafka writes as -1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limit(pub Option<u64>);
 
@@ -14,8 +14,8 @@ impl Value for Limit {
             Ok(-1) => Ok(Self(None)),
             Ok(bytes) => u64::try_from(bytes)
                 .map(|bytes| Self(Some(bytes)))
-                .map_err(|_| "a number, or -1 for no bound, is expected".to_owned()),
-            Err(_) => Err("a whole number, or -1 for no bound, is expected".to_owned()),
+                .map_err(|_| "expected a non-negative integer, or -1 for no limit".to_owned()),
+            Err(_) => Err("expected an integer, or -1 for no limit".to_owned()),
         }
     }
     fn text(&self) -> String {
@@ -23,32 +23,32 @@ impl Value for Limit {
     }
 }
 
-/// A ratio between 0 and 1, in millionths: floating point is not used, so that results are the same everywhere.
+/// A ratio between 0 and 1, stored in millionths. Integer arithmetic keeps results identical on all platforms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ratio(pub u32);
 
 impl Ratio {
     pub const ONE: Self = Self(1_000_000);
 
-    /// Whether `part` divided by `whole` is greater than this ratio.
+    /// Returns whether `part` divided by `whole` is greater than this ratio.
     #[must_use]
     pub fn is_exceeded_by(self, part: u64, whole: u64) -> bool {
-        // Multiplied out instead of divided, so that nothing is rounded.
+        // Cross-multiply instead of dividing to avoid rounding.
         u128::from(part) * u128::from(Self::ONE.0) > u128::from(whole) * u128::from(self.0)
     }
 
-    /// The product with `whole`, rounded down.
+    /// Multiplies `whole` by this ratio and rounds down.
     #[must_use]
     pub fn of(self, whole: u64) -> u64 {
         let share = u128::from(whole) * u128::from(self.0) / u128::from(Self::ONE.0);
-        u64::try_from(share).expect("a share is no more than the whole")
+        u64::try_from(share).expect("a ratio is at most 1")
     }
 }
 
-/// Kafka's type `double`, with at most six digits after the point.
+/// Parses Kafka's `double` type, with at most six decimal places.
 impl Value for Ratio {
     fn parse(text: &str) -> Result<Self, String> {
-        let wrong = || "a share between 0 and 1 with at most six digits after the point is expected".to_owned();
+        let wrong = || "expected a ratio between 0 and 1 with at most six decimal places".to_owned();
         let (whole, part) = text.split_once('.').unwrap_or((text, "0"));
         if part.is_empty() || part.len() > 6 || !part.bytes().all(|digit| digit.is_ascii_digit()) {
             return Err(wrong());
@@ -69,11 +69,11 @@ impl Value for Ratio {
 pub struct CleanupPolicy {
     /// Deletes segments by age and size.
     pub delete: bool,
-    /// Removes records for whose key there is a newer one.
+    /// Removes a record if a newer record has the same key.
     pub compact: bool,
 }
 
-/// A list of `delete` and `compact`; empty keeps everything (4.2).
+/// Parses a list of `delete` and `compact`. An empty list retains all records (Kafka 4.2).
 impl Value for CleanupPolicy {
     fn parse(text: &str) -> Result<Self, String> {
         let mut policy = Self { delete: false, compact: false };
@@ -81,7 +81,7 @@ impl Value for CleanupPolicy {
             match word {
                 "delete" => policy.delete = true,
                 "compact" => policy.compact = true,
-                _ => return Err("`delete`, `compact` or both, parted by a comma, are wanted".to_owned()),
+                _ => return Err("expected `delete`, `compact` or `compact,delete`".to_owned()),
             }
         }
         Ok(policy)
@@ -98,7 +98,7 @@ impl Value for CleanupPolicy {
     }
 }
 
-/// A list of names in the given order.
+/// An ordered list of names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Names(pub Vec<String>);
 
@@ -128,7 +128,7 @@ impl ThrottledReplicas {
     }
 }
 
-/// `0:2,1:3` are the replicas of partition 0 on broker 2 and of partition 1 on broker 3.
+/// Parses a list of `partition:broker` pairs. For example, `0:2,1:3` selects partition 0 on broker 2 and partition 1 on broker 3.
 impl Value for ThrottledReplicas {
     fn parse(text: &str) -> Result<Self, String> {
         if text.trim() == "*" {
@@ -140,7 +140,7 @@ impl Value for ThrottledReplicas {
         };
         let items = text.split(',').map(str::trim).filter(|item| !item.is_empty());
         let replicas: Option<Vec<_>> = items.map(replica).collect();
-        replicas.map(Self::Of).ok_or_else(|| "`*`, or a list like `0:2,1:3` of partitions and brokers, is expected".to_owned())
+        replicas.map(Self::Of).ok_or_else(|| "expected `*` or a list of partition:broker pairs such as `0:2,1:3`".to_owned())
     }
     fn text(&self) -> String {
         match self {
@@ -156,13 +156,14 @@ impl Value for ThrottledReplicas {
 words! {
     /// The assignors of the classic protocol.
     Strategy {
-        /// Each member gets a range of the partitions of each topic.
+        /// Assigns each member a contiguous range of each topic's partitions.
         "range" Range,
-        /// The partitions of all topics are distributed in turn.
+        /// Assigns the partitions of all topics to members in round-robin order.
         "roundrobin" RoundRobin,
-        /// As even as possible, while members keep as many partitions as possible (KIP-54).
+        /// Balances partitions as evenly as possible while preserving as much of the existing assignment as possible (KIP-54).
         "sticky" Sticky,
-        /// The same, but only partitions that move are revoked, in a first rebalance (KIP-429).
+        /// Assigns partitions like the sticky assignor, but uses an extra rebalance to revoke only the partitions that move
+        /// (KIP-429).
         "cooperative-sticky" CooperativeSticky,
     }
 }
@@ -171,7 +172,7 @@ words! {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Strategies(pub Vec<Strategy>);
 
-/// Kafka's classes, with or without their package, or their short names.
+/// Accepts Kafka's assignor class names, with or without the package, and their short names.
 impl Value for Strategies {
     fn parse(text: &str) -> Result<Self, String> {
         let mut all = Vec::new();
@@ -184,11 +185,11 @@ impl Value for Strategies {
                 word => Strategy::parse(word)?,
             };
             if all.contains(&strategy) {
-                return Err(format!("`{word}` stands there twice"));
+                return Err(format!("`{word}` is listed twice"));
             }
             all.push(strategy);
         }
-        if all.is_empty() { Err("at least one assignor is expected".to_owned()) } else { Ok(Self(all)) }
+        if all.is_empty() { Err("expected at least one assignor".to_owned()) } else { Ok(Self(all)) }
     }
     fn text(&self) -> String {
         self.0.iter().map(|strategy| strategy.word()).collect::<Vec<_>>().join(",")
@@ -198,51 +199,51 @@ impl Value for Strategies {
 words! {
     /// The protocol between consumers and their coordinator.
     GroupProtocol {
-        /// JoinGroup and SyncGroup.
+        /// The protocol based on JoinGroup and SyncGroup requests.
         "classic" Classic,
-        /// ConsumerGroupHeartbeat (KIP-848).
+        /// The protocol based on ConsumerGroupHeartbeat requests (KIP-848).
         "consumer" Consumer,
     }
 }
 
 words! {
-    /// The records that a consumer receives (KIP-98).
+    /// The isolation level, which determines the records that a consumer receives (KIP-98).
     IsolationLevel {
-        /// All records below the high watermark.
+        /// The consumer receives all records below the high watermark.
         "read_uncommitted" ReadUncommitted,
-        /// Those of them that belong to no open or aborted transaction.
+        /// The consumer receives only records below the high watermark that are not part of an open or aborted transaction.
         "read_committed" ReadCommitted,
     }
 }
 
 words! {
-    /// Which changes of protocol are possible for a group with members (KIP-848).
+    /// The protocol migrations allowed for a non-empty group (KIP-848).
     MigrationPolicy {
-        /// None.
+        /// No migration is allowed.
         "disabled" Disabled,
-        /// From classic to consumer.
+        /// A group can migrate from the classic protocol to the consumer protocol.
         "upgrade" Upgrade,
-        /// From consumer to classic.
+        /// A group can migrate from the consumer protocol to the classic protocol.
         "downgrade" Downgrade,
-        /// Both ways.
+        /// A group can migrate in either direction.
         "bidirectional" Bidirectional,
     }
 }
 
-/// What a consumer does without a valid position.
+/// The reset policy for a consumer that has no valid position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AutoOffsetReset {
     /// Starts at the log start offset.
     Earliest,
-    /// Starts at the end, and reads only new records.
+    /// Starts at the end of the log and reads only new records.
     Latest,
     /// Returns an error to the application.
     None,
-    /// Starts at the first record that is not older than this (KIP-1106).
+    /// Starts at the first record that is no older than the given duration (KIP-1106).
     ByDuration(Duration),
 }
 
-/// `by_duration:` takes an ISO-8601 duration in days, hours, minutes and seconds: `by_duration:P1DT2H`.
+/// `by_duration:` takes an ISO 8601 duration in days, hours, minutes and seconds, such as `by_duration:P1DT2H`.
 impl Value for AutoOffsetReset {
     fn parse(text: &str) -> Result<Self, String> {
         match text {
@@ -251,7 +252,7 @@ impl Value for AutoOffsetReset {
             "none" => return Ok(Self::None),
             _ => {}
         }
-        let wrong = || "one of `earliest`, `latest`, `none`, `by_duration:PT1H` is expected".to_owned();
+        let wrong = || "expected `earliest`, `latest`, `none` or a duration such as `by_duration:PT1H`".to_owned();
         text.strip_prefix("by_duration:").and_then(iso_duration).map(Self::ByDuration).ok_or_else(wrong)
     }
     fn text(&self) -> String {
@@ -268,7 +269,7 @@ impl Value for AutoOffsetReset {
     }
 }
 
-/// Reads an ISO-8601 duration in days, hours, minutes and seconds, to the ms: `P1DT2H3M4.5S`.
+/// Parses an ISO 8601 duration in days, hours, minutes and seconds, such as `P1DT2H3M4.5S`, with millisecond precision.
 #[must_use]
 pub fn iso_duration(text: &str) -> Option<Duration> {
     let mut rest = text.strip_prefix('P').filter(|rest| !rest.is_empty())?;

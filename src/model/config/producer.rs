@@ -1,4 +1,4 @@
-//! A producer's configuration.
+//! Producer configuration.
 
 use super::declare::config;
 use super::value::{Partitioner, Rack};
@@ -6,45 +6,47 @@ use crate::event::Acks;
 use crate::time::Duration;
 
 config! {
-    /// What a producer may set.
+    /// The configuration of a producer.
     ProducerConfig {
-        /// What it wants to hear before a send counts as done.
+        /// The acknowledgments that the producer requires before it considers a send complete.
         "acks" acks: Acks = "all" | "all",
-        /// Whether batches have a producer id and sequences, by which brokers recognise what is sent again (KIP-98).
+        /// Whether batches carry a producer id and sequence numbers, which let brokers detect duplicates caused by retries
+        /// (KIP-98).
         "enable.idempotence" enable_idempotence: bool = "true" | "true",
-        /// The name under which its transactions go on after a restart. Without one it has no transactions.
+        /// The id that identifies a transactional producer across restarts. A producer without this id cannot use transactions.
         "transactional.id" transactional_id: Option<Rack> = "" | "",
-        /// How long a transaction may be open before the coordinator aborts it.
+        /// The maximum time that a transaction can stay open before the coordinator aborts it.
         "transaction.timeout.ms" transaction_timeout: Duration = "60000" | "6000" in 1..=INT,
-        /// How many requests may wait for their answers on one connection.
+        /// The maximum number of unacknowledged requests on one connection.
         "max.in.flight.requests.per.connection" max_in_flight: u32 = "5" | "5" in 1..=INT,
-        /// How often a batch is sent again at most.
+        /// The maximum number of times that the producer resends a batch.
         "retries" retries: u32 = "2147483647" | "2147483647" in 0..=INT,
-        /// From the send until it is given up, whatever became of it.
+        /// The maximum time from sending a record until the producer reports success or failure. A record that times out may still
+        /// have been written.
         "delivery.timeout.ms" delivery_timeout: Duration = "120000" | "12000" in 0..=INT,
-        /// How long one request may wait for its answer.
+        /// The maximum time that the producer waits for the response to a request.
         "request.timeout.ms" request_timeout: Duration = "30000" | "3000" in 1..=INT,
-        /// How long a new connection may take to come about. Each failure doubles it.
+        /// The initial timeout for establishing a connection. The timeout doubles after each failure.
         "socket.connection.setup.timeout.ms" connection_setup_timeout: Duration = "10000" | "1000" in 1..=LONG,
-        /// How long it may take at most.
+        /// The maximum timeout for establishing a connection.
         "socket.connection.setup.timeout.max.ms" connection_setup_timeout_max: Duration = "30000" | "3000" in 1..=LONG,
-        /// How long to wait before the first retry.
+        /// The backoff before the first retry.
         "retry.backoff.ms" retry_backoff: Duration = "100" | "10" in 1..=LONG,
-        /// How long to wait before a retry at most; each doubles the wait.
+        /// The maximum backoff between retries. The backoff doubles after each retry.
         "retry.backoff.max.ms" retry_backoff_max: Duration = "1000" | "100" in 1..=LONG,
-        /// How long a batch that is not full waits for more records.
+        /// The time that the producer waits for more records before sending a batch that is not full.
         "linger.ms" linger: Duration = "5" | "5" in 0..=LONG,
-        /// How many bytes of records go into one batch.
+        /// The maximum size of a batch, in bytes.
         "batch.size" batch_size: u32 = "16384" | "16384" in 0..=INT,
-        /// How many bytes of records may wait in all.
+        /// The total number of bytes that the producer can use to buffer records.
         "buffer.memory" buffer_memory: u64 = "33554432" | "33554432" in 0..=LONG,
-        /// How long a send waits for metadata or memory before it is refused.
+        /// The maximum time that a send blocks waiting for metadata or buffer space before it fails.
         "max.block.ms" max_block: Duration = "60000" | "6000" in 0..=LONG,
-        /// How many bytes one request may have.
+        /// The maximum size of a request, in bytes.
         "max.request.size" max_request_size: u32 = "1048576" | "1048576" in 0..=INT,
-        /// How a record without a named partition gets one.
+        /// The strategy that selects a partition for records that do not specify one.
         "partitioner" partitioner: Partitioner = "default" | "default",
-        /// After this long the metadata is requested again.
+        /// The time after which the producer refreshes its metadata.
         "metadata.max.age.ms" metadata_max_age: Duration = "300000" | "30000" in 1..=LONG,
     }
 }

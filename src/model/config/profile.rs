@@ -1,13 +1,13 @@
-//! The two profiles: Kafka's own defaults, and the same divided so that a story fits a screen.
+//! The two profiles of defaults: Kafka's real values, and scaled-down values that keep a run short enough to follow on screen.
 
 use super::value::words;
 
 words! {
-    /// A set of defaults.
+    /// A set of configuration defaults.
     Profile {
         /// Kafka's defaults.
         "kafka" Kafka,
-        /// Kafka's time-outs divided by ten, tiny segments.
+        /// Kafka's timeouts divided by ten, with very small segments.
         "fast" Fast,
     }
 }

@@ -1,12 +1,10 @@
-//! Checks of values: against the range in the row of their key, and against each other.
+//! Validates configuration values against the range of each key and against related keys.
 //!
-//! Source: the validators of Kafka's ConfigDefs (LogConfig, ProducerConfig, ConsumerConfig, KafkaConfig.validateValues).
+//! Source: the validators in Kafka's ConfigDefs (LogConfig, ProducerConfig, ConsumerConfig, KafkaConfig.validateValues).
 //!
-//! Kafka differs: `segment.bytes` is at least 1 MiB there, and `metadata.log.segment.bytes` 8 MiB. Here a segment may have a
-//! kilobyte, so that a log with few records has several. Intervals that Kafka accepts as 0 have to be positive, because simulated
-//! time would not advance. `tests/machines/kafka_config.rs` lists every difference.
-//!
-//! Called by: the scenario reader.
+//! Kafka differs: Kafka requires at least 1 MiB for `segment.bytes` and 8 MiB for `metadata.log.segment.bytes`. The simulator
+//! allows 1 KiB, so that even a short log has several segments. Some intervals that Kafka allows to be 0 must be positive here,
+//! because simulated time would otherwise never advance. `tests/machines/kafka_config.rs` lists every difference.
 
 use super::declare::ConfigError;
 use super::lookup::Owner;
@@ -15,33 +13,33 @@ use crate::event::Acks;
 use crate::time::Duration;
 
 impl Owner {
-    /// The bounds of a numeric key, inclusive.
+    /// Returns the inclusive bounds of a numeric key.
     #[must_use]
     pub fn range(self, key: &str) -> Option<(i64, i64)> {
         self.keys().iter().find(|known| known.name == key)?.range
     }
 
-    /// Checks a value against the range of its key. Text that is no number is left to the parser of the key's type. Errors: a
-    /// description of the valid values.
+    /// Checks a value against the range of its key, and describes the violated bound on failure. Non-numeric values pass this check
+    /// and are left to the parser for the key's type.
     pub fn check_range(self, key: &str, value: &str) -> Result<(), String> {
         let Some((low, high)) = self.range(key) else { return Ok(()) };
         let Ok(number) = value.parse::<i64>() else { return Ok(()) };
         if number < low {
-            return Err(format!("it must be at least {low}"));
+            return Err(format!("the value must be at least {low}"));
         }
-        if number > high { Err(format!("it must be at most {high}")) } else { Ok(()) }
+        if number > high { Err(format!("the value must be at most {high}")) } else { Ok(()) }
     }
 }
 
 impl BrokerConfig {
-    /// Checks values that depend on each other. Errors: [`ConfigError::BadValue`].
+    /// Validates settings that depend on each other. Returns [`ConfigError::BadValue`] if they conflict.
     pub fn check(&self) -> Result<(), ConfigError> {
-        // A fetch that waits longer than the socket's timeout is cut off, and one that waits longer than the lag time drops the
-        // follower from the ISR of an idle partition (`KafkaConfig.validateValues`).
+        // A fetch that waits longer than the socket timeout would time out. A fetch that waits longer than the lag time would drop
+        // the follower from the ISR of an idle partition (`KafkaConfig.validateValues`).
         let wait = self.replica_fetch_wait_max;
         at_most("replica.fetch.wait.max.ms", wait, "replica.socket.timeout.ms", self.replica_socket_timeout)?;
         at_most("replica.fetch.wait.max.ms", wait, "replica.lag.time.max.ms", self.replica_lag_time_max)?;
-        // Kafka only warns of this one; a broker that is fenced between two heartbeats never leads anything.
+        // Kafka only logs a warning in this case, but a broker that is fenced between heartbeats can never lead a partition.
         at_most(
             "broker.heartbeat.interval.ms",
             self.broker_heartbeat_interval,
@@ -52,10 +50,12 @@ impl BrokerConfig {
 }
 
 impl ProducerConfig {
-    /// Makes sure that `delivery.timeout.ms` is at least `linger.ms` + `request.timeout.ms`: raises a default, and rejects a value
-    /// that was set (`KafkaProducer.configureDeliveryTimeout`). Errors: [`ConfigError::BadValue`].
+    /// Ensures that `delivery.timeout.ms` is at least `linger.ms` + `request.timeout.ms`
+    /// (`KafkaProducer.configureDeliveryTimeout`).
+    ///
+    /// If the timeout is too low, this method raises a default value but rejects an explicit value with [`ConfigError::BadValue`].
     pub fn settle(&mut self, is_delivery_timeout_set: bool) -> Result<(), ConfigError> {
-        // Otherwise a batch could expire before its first request is answered (KIP-91).
+        // With a lower timeout, a batch could expire before the response to its first request arrives (KIP-91).
         let least = self.linger.plus(self.request_timeout);
         if self.delivery_timeout >= least {
             return Ok(());
@@ -67,28 +67,29 @@ impl ProducerConfig {
         Err(ConfigError::BadValue {
             key: "delivery.timeout.ms",
             value: self.delivery_timeout.as_millis().to_string(),
-            why: format!("it must be at least linger.ms + request.timeout.ms, which is {}", least.as_millis()),
+            why: format!("the value must be at least linger.ms + request.timeout.ms, which is {}", least.as_millis()),
         })
     }
 }
 
-/// The largest `max.in.flight.requests.per.connection` of an idempotent producer: brokers remember as many of its batches.
+/// The maximum `max.in.flight.requests.per.connection` for an idempotent producer. Brokers keep the metadata of this many batches
+/// per producer.
 const IDEMPOTENT_IN_FLIGHT: u32 = 5;
 
 impl ProducerConfig {
-    /// Makes sure that the other keys allow idempotence. If only the default asks for it, `acks` or `retries` switch it off, and
-    /// before Kafka 4.0 (`is_lenient`) so does `max.in.flight.requests.per.connection`
-    /// (`ProducerConfig.postProcessAndValidateIdempotenceConfigs`).
+    /// Ensures that the other settings are compatible with idempotence (`ProducerConfig.postProcessAndValidateIdempotenceConfigs`).
     ///
-    /// Errors: [`ConfigError::BadValue`] for the key that excludes it.
+    /// If idempotence is enabled only by default, a conflicting `acks` or `retries` setting disables it. Before Kafka 4.0
+    /// (`is_lenient`), a conflicting `max.in.flight.requests.per.connection` also disables it. In all other cases, a conflict
+    /// returns [`ConfigError::BadValue`] for the conflicting key.
     pub fn settle_idempotence(&mut self, is_set: bool, is_lenient: bool) -> Result<(), ConfigError> {
-        // A transactional producer is idempotent, whatever the default is, and refuses settings that exclude it.
+        // A transactional producer is always idempotent, regardless of the default, and rejects conflicting settings.
         let is_transactional = self.transactional_id.is_some();
         if is_transactional && is_set && !self.enable_idempotence {
             return Err(ConfigError::BadValue {
                 key: "enable.idempotence",
                 value: "false".to_owned(),
-                why: "a producer with a `transactional.id` is idempotent".to_owned(),
+                why: "a producer with a `transactional.id` must be idempotent".to_owned(),
             });
         }
         self.enable_idempotence |= is_transactional;
@@ -97,10 +98,10 @@ impl ProducerConfig {
             return Ok(());
         }
         let wrong = |key: &'static str, value: String, needed: &str| {
-            // With transactions there is no way out: `enable.idempotence=false` is refused as well.
+            // Do not suggest `enable.idempotence=false` to a transactional producer, because that setting is also rejected.
             let why = match is_transactional {
-                true => format!("a producer with transactions needs {needed}"),
-                false => format!("an idempotent producer needs {needed} (or set `enable.idempotence` to false)"),
+                true => format!("a transactional producer requires {needed}"),
+                false => format!("an idempotent producer requires {needed} (or set `enable.idempotence` to false)"),
             };
             Err(ConfigError::BadValue { key, value, why })
         };
@@ -127,7 +128,7 @@ fn at_most(key: &'static str, span: Duration, bound: &'static str, most: Duratio
     if span <= most {
         return Ok(());
     }
-    let why = format!("it must be at most {bound}, which is {}", most.as_millis());
+    let why = format!("the value must be at most {bound}, which is {}", most.as_millis());
     Err(ConfigError::BadValue { key, value: span.as_millis().to_string(), why })
 }
 
@@ -138,14 +139,14 @@ mod tests {
 
     #[test]
     fn values_out_of_bounds_are_refused() {
-        assert_eq!(Owner::Topic.check_range("segment.bytes", "0"), Err("it must be at least 1024".to_owned()));
+        assert_eq!(Owner::Topic.check_range("segment.bytes", "0"), Err("the value must be at least 1024".to_owned()));
         assert_eq!(Owner::Topic.check_range("segment.bytes", "4096"), Ok(()));
         assert_eq!(
             Owner::Producer.check_range("max.in.flight.requests.per.connection", "0"),
-            Err("it must be at least 1".to_owned())
+            Err("the value must be at least 1".to_owned())
         );
-        assert_eq!(Owner::Producer.check_range("retries", "2147483648"), Err("it must be at most 2147483647".to_owned()));
-        assert_eq!(Owner::Producer.check_range("linger.ms", "-1"), Err("it must be at least 0".to_owned()));
+        assert_eq!(Owner::Producer.check_range("retries", "2147483648"), Err("the value must be at most 2147483647".to_owned()));
+        assert_eq!(Owner::Producer.check_range("linger.ms", "-1"), Err("the value must be at least 0".to_owned()));
     }
 
     #[test]
@@ -170,7 +171,7 @@ mod tests {
             assert!(!by_default.enable_idempotence, "{key}");
             assert!(with(key, value).settle_idempotence(true, true).is_err(), "{key}");
         }
-        // Since Kafka 4.0 this one is refused in any case.
+        // Since Kafka 4.0, too many in-flight requests are rejected even if idempotence is only the default.
         assert!(with("max.in.flight.requests.per.connection", "6").settle_idempotence(false, false).is_err());
         let mut usual = with("acks", "all");
         usual.settle_idempotence(true, false).expect("Kafka's defaults");

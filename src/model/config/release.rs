@@ -1,14 +1,13 @@
-//! The rules and defaults of each release of Kafka: one table of everything that changed from 2.8 (the first with KRaft) to 4.3,
-//! with the KIP or issue that changed it. `[cluster] kafka = "3.6"` selects a release.
+//! The behavior and defaults of each Kafka release. One table lists every change from 2.8 (the first release with KRaft) to 4.3,
+//! with the KIP or issue that introduced it. `[cluster] kafka = "3.6"` selects a release, and keys in the scenario file override
+//! the table.
 //!
-//! Invariant: every variant has rows. The rows of a setting follow each other, the oldest release first; the last one that is not
-//! newer than the selected release is in force. The last row of all is the present default, so the newest release equals a cluster
-//! without `kafka`.
+//! Invariant: every variant has at least one row. The rows for a setting are adjacent and sorted by release, and the last row that
+//! is not newer than the selected release applies. The final row for each setting matches the current default, so selecting the
+//! newest release is the same as omitting `kafka`.
 //!
-//! Called by: the scenario reader, before the keys of the file, which override the table.
-//!
-//! Not modelled: ZooKeeper (2.8 to 3.9 are as with KRaft); a `metadata.version` below the release's own; defaults of keys without
-//! effect here.
+//! Not modeled: ZooKeeper (releases 2.8 to 3.9 behave as in KRaft mode), a `metadata.version` older than the release, and the
+//! defaults of keys that have no effect in the simulator.
 
 use super::lookup::Owner;
 use super::profile::Profile;
@@ -20,23 +19,23 @@ pub struct Release {
     pub minor: u8,
 }
 
-/// The subject of a row.
+/// The setting that a table row changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Setting {
-    /// A historical rule.
+    /// A variant that selects historical behavior.
     Variant(&'static str),
-    /// The default of a key.
+    /// The default value of a configuration key.
     Key(Owner, &'static str),
 }
 
-/// The value of a setting from a release on.
+/// The value that a setting has starting with a given release.
 struct ReleaseRow {
     setting: Setting,
     since: Release,
     kafka: &'static str,
-    /// The value in the profile `fast`.
+    /// The value in the `fast` profile.
     fast: &'static str,
-    /// The KIP or issue that changed it; for the oldest row a description.
+    /// The KIP or issue that changed the setting. The oldest row for a setting has a description instead.
     source: &'static str,
 }
 
@@ -52,7 +51,7 @@ const fn key(owner: Owner, name: &'static str, since: Release, value: &'static s
     ReleaseRow { setting: Setting::Key(owner, name), since, kafka: value, fast: value, source }
 }
 
-/// A key whose default is another one in the profile `fast`.
+/// Creates a row for a key that has a different default in the `fast` profile.
 const fn scaled(
     owner: Owner,
     name: &'static str,
@@ -72,57 +71,59 @@ const TABLE: &[ReleaseRow] = &[
     rule("epoch-fencing", OLDEST, "kip-320", "KIP-320 (2.1)"),
     rule("isr-join-rule", OLDEST, "epoch-start", "KAFKA-7128 (2.0.1, 2.1)"),
     rule("hw-isr", OLDEST, "maximal", "KIP-497 (2.7)"),
-    rule("isr-eligibility", OLDEST, "any", "the controller takes every replica that a leader proposes"),
+    rule("isr-eligibility", OLDEST, "any", "the controller accepts any replica that a leader proposes"),
     rule("isr-eligibility", release(3, 3), "not-fenced", "KIP-841, KAFKA-13916"),
     rule("isr-eligibility", release(3, 5), "broker-epoch", "KIP-903, KAFKA-14139, KAFKA-14617"),
-    rule("elr", OLDEST, "off", "a replica that left the ISR is no candidate; 4.0 has KIP-966 switched off"),
+    rule("elr", OLDEST, "off", "a replica that left the ISR cannot be elected; KIP-966 is disabled in 4.0"),
     rule("elr", release(4, 1), "on", "KIP-966: eligible.leader.replicas.version 1 for new clusters"),
-    rule("prevote", OLDEST, "off", "a voter stands at once when its election time-out is over (KIP-595)"),
+    rule("prevote", OLDEST, "off", "a voter becomes a candidate as soon as its election timeout expires (KIP-595)"),
     rule("prevote", release(4, 0), "on", "KIP-996, KAFKA-16164"),
-    rule("check-quorum", OLDEST, "off", "a quorum leader never resigns by itself (KIP-595)"),
+    rule("check-quorum", OLDEST, "off", "a quorum leader never resigns on its own (KIP-595)"),
     rule("check-quorum", release(3, 7), "on", "KAFKA-15489"),
-    // No release changed voters without the guard: before 3.9 none changed voters at all.
-    rule("reconfig-guard", OLDEST, "on", "KIP-853 has it from its first release (3.9)"),
-    rule("voter-uuid", OLDEST, "off", "a voter is its number, whatever its disk (KIP-595)"),
+    // No release ever changed voters without this guard, because voter changes were not supported before 3.9.
+    rule("reconfig-guard", OLDEST, "on", "part of KIP-853 since its first release (3.9)"),
+    rule("voter-uuid", OLDEST, "off", "a voter is identified by its node id only, regardless of its disk (KIP-595)"),
     rule("voter-uuid", release(3, 9), "on", "KIP-853: kraft.version 1"),
-    rule("folder-sync", OLDEST, "off", "a new segment's folder is not synced"),
+    rule("folder-sync", OLDEST, "off", "the directory is not synced after a segment is created"),
     rule("folder-sync", release(3, 0), "on", "KAFKA-3968"),
-    rule("formats-disks", OLDEST, "on", "an operator's work, in every release"),
+    rule("formats-disks", OLDEST, "on", "the operator formats disks in every release"),
     rule("position-validation", OLDEST, "on", "KIP-320 (2.1)"),
     rule("out-of-range-asks-leader", OLDEST, "on", "KIP-392 (2.4)"),
-    rule("commit-fencing", OLDEST, "on", "the classic protocol has it from its first release (0.9)"),
-    rule("static-member-fencing", OLDEST, "on", "KAFKA-8500 (June 2019, a blocker of KIP-345), KAFKA-10284 (2.7)"),
-    rule("sync-timer", OLDEST, "off", "a group waits for members that never sync as long as they send heartbeats"),
+    rule("commit-fencing", OLDEST, "on", "part of the classic protocol since its first release (0.9)"),
+    rule("static-member-fencing", OLDEST, "on", "KAFKA-8500 (June 2019, a blocker for KIP-345), KAFKA-10284 (2.7)"),
+    rule("sync-timer", OLDEST, "off", "a group waits indefinitely for members that send heartbeats but no SyncGroup request"),
     rule("sync-timer", release(3, 0), "on", "KAFKA-12890"),
     rule("offset-expiry", OLDEST, "group-empty", "KIP-211 (2.1)"),
-    rule("topic-ids", OLDEST, "off", "Fetch names topics"),
+    rule("topic-ids", OLDEST, "off", "Fetch requests identify topics by name"),
     rule("topic-ids", release(3, 1), "on", "KIP-516: topic ids in Fetch"),
-    rule("tombstone-clock", OLDEST, "segment-mtime", "the file's last write decides"),
+    rule("tombstone-clock", OLDEST, "segment-mtime", "tombstone retention is based on the segment's modification time"),
     rule("tombstone-clock", release(3, 1), "batch-horizon", "KIP-534, KAFKA-8522"),
     rule("cleaner-partial-map", OLDEST, "on", "KAFKA-3587 (0.10)"),
-    rule("cleaner-keeps-epochs", OLDEST, "off", "no release does: a copy of a cleaned log takes the first batch it gets for an epoch's beginning"),
-    rule("cleaner-keeps-horizons", OLDEST, "on", "no release moves them on"),
+    rule("cleaner-keeps-epochs", OLDEST, "off", "no release keeps epoch boundaries, so a replica of a compacted log treats the first batch it fetches as the \
+     start of the epoch"),
+    rule("cleaner-keeps-horizons", OLDEST, "on", "no release advances an existing delete horizon"),
     rule("retention-by-record-time", OLDEST, "on", "KIP-33 (0.10.1)"),
-    key(Owner::Producer, "enable.idempotence", OLDEST, "false", "a producer is idempotent if it says so (KIP-98)"),
+    key(Owner::Producer, "enable.idempotence", OLDEST, "false", "idempotence must be enabled explicitly (KIP-98)"),
     key(Owner::Producer, "enable.idempotence", release(3, 0), "true", "KIP-679; in effect since 3.0.1 and 3.1.1 (KAFKA-13598)"),
-    key(Owner::Broker, "controller.quorum.fetch.max.bytes", OLDEST, "8388608", "8 MiB, and no key to change it"),
+    key(Owner::Broker, "controller.quorum.fetch.max.bytes", OLDEST, "8388608", "fixed at 8 MiB"),
     key(Owner::Broker, "controller.quorum.fetch.max.bytes", release(4, 3), "1048576", "KIP-1219, KAFKA-19541"),
-    scaled(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", OLDEST, "8388608", "4096", "8 MiB, and no key to change it"),
+    scaled(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", OLDEST, "8388608", "4096", "fixed at 8 MiB"),
     scaled(Owner::Broker, "controller.quorum.fetch.snapshot.max.bytes", release(4, 3), "1048576", "4096", "KIP-1219, KAFKA-19541"),
-    key(Owner::Broker, "group.consumer.migration.policy", OLDEST, "disabled", "a living group keeps its protocol"),
+    key(Owner::Broker, "group.consumer.migration.policy", OLDEST, "disabled", "a running group cannot change its protocol"),
     key(Owner::Broker, "group.consumer.migration.policy", release(4, 0), "bidirectional", "KIP-848, generally available"),
-    rule("min-isr-hw", OLDEST, "off", "min.insync.replicas counts as written, and the high watermark advances with the replicas that are left"),
+    rule("min-isr-hw", OLDEST, "off", "min.insync.replicas is not capped at the replication factor, and the high watermark advances with the \
+     remaining replicas"),
     rule("min-isr-hw", release(3, 7), "on", "KAFKA-15583"),
-    rule("unclean-election", OLDEST, "off", "KRaft looks at no topic's unclean.leader.election.enable"),
+    rule("unclean-election", OLDEST, "off", "KRaft ignores a topic's unclean.leader.election.enable"),
     rule("unclean-election", release(3, 9), "on", "KAFKA-12670"),
-    // In 2.8 a shrink that the leader proposes keeps the epoch, and only the fencing of a broker raises it.
-    rule("isr-shrink-epoch", OLDEST, "raised", "a smaller ISR is a new leader epoch"),
+    // In 2.8, an ISR shrink proposed by the leader keeps the leader epoch, and only fencing a broker bumps it.
+    rule("isr-shrink-epoch", OLDEST, "raised", "shrinking the ISR bumps the leader epoch"),
     rule("isr-shrink-epoch", release(3, 6), "kept", "KAFKA-15021, KAFKA-15109"),
-    rule("leader-balancing", OLDEST, "off", "leaders go back by an operator's order only"),
+    rule("leader-balancing", OLDEST, "off", "only an operator can move leadership back to the preferred replicas"),
     rule("leader-balancing", release(3, 2), "on", "KAFKA-13682"),
-    rule("voter-changes", OLDEST, "off", "the voters are controller.quorum.voters"),
+    rule("voter-changes", OLDEST, "off", "the voters are fixed by controller.quorum.voters"),
     rule("voter-changes", release(3, 9), "on", "KIP-853, KAFKA-16535"),
-    rule("reassignment-end", OLDEST, "added-in-sync", "the replicas that come are in sync (KAFKA-12803)"),
+    rule("reassignment-end", OLDEST, "added-in-sync", "a reassignment completes when the added replicas are in sync (KAFKA-12803)"),
     rule("reassignment-end", release(3, 8), "all-in-sync", "KAFKA-15665"),
     rule("batch-split", OLDEST, "batch-size", "KIP-126 (1.0)"),
     rule("batch-split", release(4, 2), "halves", "KAFKA-8350"),
@@ -130,38 +131,38 @@ const TABLE: &[ReleaseRow] = &[
     rule("transactions", release(3, 6), "verification", "KIP-890 part 1, KAFKA-14402"),
     rule("transactions", release(4, 0), "version-2", "KIP-890 part 2: transaction.version 2"),
     rule("txn-offset-fencing", OLDEST, "on", "KIP-447 (2.5)"),
-    rule("marker-terms", OLDEST, "off", "an answer to a marker counts for the transactional id, whoever sent the marker"),
+    rule("marker-terms", OLDEST, "off", "a marker response applies to the transactional id, regardless of which coordinator sent the marker"),
     rule("marker-terms", release(3, 8), "on", "KAFKA-16352"),
     rule("sticky-partitioner", OLDEST, "per-batch", "KIP-480 (2.4)"),
     rule("sticky-partitioner", release(3, 3), "per-bytes", "KIP-794, KAFKA-10888, KAFKA-14156"),
     key(Owner::Topic, "message.timestamp.after.max.ms", OLDEST, "9223372036854775807", "message.timestamp.difference.max.ms (KIP-32), split by KIP-937 (3.6)"),
     key(Owner::Topic, "message.timestamp.after.max.ms", release(4, 0), "3600000", "KIP-1030"),
-    key(Owner::Broker, "group.consumer.assignment.interval.ms", OLDEST, "0", "every change is planned for at once"),
+    key(Owner::Broker, "group.consumer.assignment.interval.ms", OLDEST, "0", "every change triggers a new assignment immediately"),
     scaled(Owner::Broker, "group.consumer.assignment.interval.ms", release(4, 3), "1000", "100", "KIP-1263"),
-    key(Owner::Producer, "acks", OLDEST, "1", "the leader's word is enough"),
+    key(Owner::Producer, "acks", OLDEST, "1", "only the leader's acknowledgment is required"),
     key(Owner::Producer, "acks", release(3, 0), "all", "KIP-679"),
-    key(Owner::Producer, "linger.ms", OLDEST, "0", "no batch waits for more"),
+    key(Owner::Producer, "linger.ms", OLDEST, "0", "batches are sent without waiting for more records"),
     key(Owner::Producer, "linger.ms", release(4, 0), "5", "KIP-1030"),
-    // A wait that never grows is what `retry.backoff.max.ms` at the first wait means.
-    scaled(Owner::Producer, "retry.backoff.max.ms", OLDEST, "100", "10", "every wait is retry.backoff.ms"),
+    // Setting `retry.backoff.max.ms` to the initial backoff gives a constant backoff.
+    scaled(Owner::Producer, "retry.backoff.max.ms", OLDEST, "100", "10", "the backoff is always retry.backoff.ms"),
     scaled(Owner::Producer, "retry.backoff.max.ms", release(3, 7), "1000", "100", "KIP-580"),
-    scaled(Owner::Consumer, "retry.backoff.max.ms", OLDEST, "100", "10", "every wait is retry.backoff.ms"),
+    scaled(Owner::Consumer, "retry.backoff.max.ms", OLDEST, "100", "10", "the backoff is always retry.backoff.ms"),
     scaled(Owner::Consumer, "retry.backoff.max.ms", release(3, 7), "1000", "100", "KIP-580"),
-    scaled(Owner::Consumer, "session.timeout.ms", OLDEST, "10000", "1000", "a member that is silent for 10 s is out"),
+    scaled(Owner::Consumer, "session.timeout.ms", OLDEST, "10000", "1000", "a member is removed after 10 s without a heartbeat"),
     scaled(Owner::Consumer, "session.timeout.ms", release(3, 0), "45000", "4500", "KIP-735"),
-    key(Owner::Consumer, "partition.assignment.strategy", OLDEST, "range", "range alone"),
+    key(Owner::Consumer, "partition.assignment.strategy", OLDEST, "range", "only the range assignor"),
     key(Owner::Consumer, "partition.assignment.strategy", release(3, 0), "range,cooperative-sticky", "KIP-726"),
 ];
 
 impl Release {
-    /// All releases from 2.8 on, the oldest first.
+    /// All releases since 2.8, oldest first.
     #[rustfmt::skip]
     pub const ALL: &'static [Self] = &[
         release(2, 8), release(3, 0), release(3, 1), release(3, 2), release(3, 3), release(3, 4), release(3, 5),
         release(3, 6), release(3, 7), release(3, 8), release(3, 9), release(4, 0), release(4, 1), release(4, 2), release(4, 3),
     ];
 
-    /// Their names, in the same order.
+    /// The names of all releases, oldest first.
     pub const WORDS: &'static [&'static str] =
         &["2.8", "3.0", "3.1", "3.2", "3.3", "3.4", "3.5", "3.6", "3.7", "3.8", "3.9", "4.0", "4.1", "4.2", "4.3"];
 
@@ -171,19 +172,19 @@ impl Release {
         Self::ALL.get(index).copied()
     }
 
-    /// The rules in force in this release.
+    /// Returns the variants that apply in this release.
     #[must_use]
     pub fn variants(self) -> Variants {
         let mut variants = Variants::default();
         for row in self.rows() {
             if let Setting::Variant(name) = row.setting {
-                variants.set(name, row.kafka).expect("a test reads every row of the table");
+                variants.set(name, row.kafka).expect("a test validates every row of the table");
             }
         }
         variants
     }
 
-    /// The keys of an owner whose defaults have ever changed, with their values in this release.
+    /// Returns the keys of `owner` whose defaults differ between releases, with their values in this release.
     pub fn defaults(self, owner: Owner, profile: Profile) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.rows().filter_map(move |row| match row.setting {
             Setting::Key(whose, name) if whose == owner => Some((name, row.in_profile(profile))),
@@ -191,7 +192,7 @@ impl Release {
         })
     }
 
-    /// One line for each setting, with the change that introduced it: `acks = all (KIP-679)`.
+    /// Returns one line per setting that cites the change that introduced its value, such as `acks = all (KIP-679)`.
     #[must_use]
     pub fn sources(self) -> Vec<String> {
         let name = |setting| match setting {
@@ -201,7 +202,7 @@ impl Release {
         self.rows().map(|row| format!("{} = {} ({})", name(row.setting), row.kafka, row.source)).collect()
     }
 
-    /// The row in force for each setting.
+    /// Returns the row that applies to each setting in this release.
     fn rows(self) -> impl Iterator<Item = &'static ReleaseRow> {
         let is_in_force = move |index: usize, row: &ReleaseRow| {
             let next = TABLE.get(index + 1).filter(|next| next.setting == row.setting);
@@ -291,7 +292,7 @@ mod tests {
         let of_3_9 = [("enable.idempotence", "true"), ("acks", "all"), ("linger.ms", "0"), ("retry.backoff.max.ms", "1000")];
         assert_eq!(producer("3.9"), of_3_9);
         assert_eq!(Release::named("4.4"), None);
-        assert!(at("3.6").sources().contains(&"check-quorum = off (a quorum leader never resigns by itself (KIP-595))".to_owned()));
+        assert!(at("3.6").sources().contains(&"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned()));
     }
 
     #[test]

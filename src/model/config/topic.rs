@@ -1,4 +1,4 @@
-//! A topic's configuration. A server sets the defaults under the `log.` synonyms; the topic overrides them.
+//! Topic configuration. A server sets the defaults through the `log.` synonyms, and each topic can override them.
 
 use super::declare::config;
 use super::policy::{CleanupPolicy, Limit, Ratio, ThrottledReplicas};
@@ -6,50 +6,54 @@ use super::value::TimestampType;
 use crate::time::Duration;
 
 config! {
-    /// What a topic may set for itself.
+    /// The configuration of a topic.
     TopicConfig {
-        /// How many replicas must be in sync for an acks=all append (at most the replication factor counts).
+        /// The minimum number of in-sync replicas required for a write with acks=all. The value is capped at the replication
+        /// factor.
         "min.insync.replicas" min_insync_replicas: u32 = "1" | "1" in 1..=INT,
-        /// Whether a replica outside the ISR may lead when no member is alive.
+        /// Whether a replica outside the ISR can become leader when no in-sync replica is available.
         "unclean.leader.election.enable" unclean_leader_election: bool = "false" | "false",
-        /// A segment is rolled before it grows beyond this many bytes.
+        /// The maximum size of a log segment, in bytes.
         "segment.bytes" segment_bytes: u64 = "1073741824" | "4096" in 1024..=INT,
-        /// A segment is rolled when its first record is this much older than the next, by record timestamps.
+        /// The log rolls a new segment when an incoming record's timestamp is this much later than that of the segment's first
+        /// record.
         "segment.ms" segment_ms: Duration = "604800000" | "60480000" in 1..=LONG,
-        /// A segment is rolled when its offset index is full: 8 bytes an entry.
+        /// The maximum size of a segment's offset index, at 8 bytes per entry. The log rolls a new segment when the index is full.
         "segment.index.bytes" segment_index_bytes: u64 = "10485760" | "10485760" in 4..=INT,
-        /// How many bytes of batches lie between two entries of the offset index.
+        /// The number of bytes of log data between entries in the offset index.
         "index.interval.bytes" index_interval_bytes: u64 = "4096" | "512" in 0..=INT,
-        /// The largest record batch a leader takes, in bytes.
+        /// The size of the largest record batch that a leader accepts, in bytes.
         "max.message.bytes" max_message_bytes: u32 = "1048588" | "1048588" in 0..=INT,
-        /// What happens to old data: `delete` by time and size, `compact` to the newest record of each key, or both; nothing
-        /// at all when it is empty.
+        /// The cleanup policy for old data: `delete` removes segments by age and size, and `compact` keeps only the latest record
+        /// for each key. The policies can be combined, and an empty list retains everything.
         "cleanup.policy" cleanup_policy: CleanupPolicy = "delete" | "delete",
-        /// How long a record is kept at least after its timestamp; -1 is for ever.
+        /// The minimum time that a record is retained, measured from its timestamp. A value of -1 means no time limit.
         "retention.ms" retention_ms: Duration = "604800000" | "60000" in -1..=LONG,
-        /// How many bytes of a partition are kept at least; -1 is all.
+        /// The minimum number of bytes that size-based retention keeps in a partition. A value of -1 means no size limit.
         "retention.bytes" retention_bytes: Limit = "-1" | "-1" in -1..=LONG,
-        /// How long a tombstone can be read at least after it was cleaned first (KIP-534).
+        /// The minimum time that a tombstone remains readable after it is first compacted (KIP-534).
         "delete.retention.ms" delete_retention: Duration = "86400000" | "8640000" in 0..=LONG,
-        /// How young a record must be for the cleaner to leave it alone.
+        /// The minimum age that a record must reach before the log cleaner can compact it.
         "min.compaction.lag.ms" min_compaction_lag: Duration = "0" | "0" in 0..=LONG,
-        /// How old a record may become before the cleaner must look at it, however little there is to clean (KIP-354).
+        /// The maximum age that a record can reach before the log cleaner must compact it, regardless of the dirty ratio (KIP-354).
         "max.compaction.lag.ms" max_compaction_lag: Duration = "9223372036854775807" | "9223372036854775807" in 1..=LONG,
-        /// Which share of a log's bytes must be dirty for the cleaner to begin.
+        /// The fraction of a log's bytes that must be dirty before the log cleaner compacts the log.
         "min.cleanable.dirty.ratio" min_cleanable_dirty_ratio: Ratio = "0.5" | "0.5",
-        /// How long the files of a segment are kept after it was taken out of the log.
+        /// The delay between removing a segment from the log and deleting its files.
         "file.delete.delay.ms" file_delete_delay: Duration = "60000" | "6000" in 0..=LONG,
-        /// Whose clock stamps the records.
+        /// Whether record timestamps come from the producer's clock or the leader's clock.
         "message.timestamp.type" message_timestamp_type: TimestampType = "CreateTime" | "CreateTime",
-        /// How far a CreateTime may lie behind the leader's clock.
+        /// The maximum amount by which a CreateTime timestamp can be earlier than the leader's clock.
         "message.timestamp.before.max.ms" message_timestamp_before_max: Duration = "9223372036854775807" | "9223372036854775807" in 0..=LONG,
-        /// How far a CreateTime may lie ahead of the leader's clock.
+        /// The maximum amount by which a CreateTime timestamp can be later than the leader's clock.
         "message.timestamp.after.max.ms" message_timestamp_after_max: Duration = "3600000" | "3600000" in 0..=LONG,
-        /// After how many appended records a log is synced.
+        /// The number of appended records after which the log is flushed to disk.
         "flush.messages" flush_messages: u64 = "9223372036854775807" | "9223372036854775807" in 1..=LONG,
-        /// How long after a flush the next one is due, if `log.flush.scheduler.interval.ms` has a check then.
+        /// The time after which the log is due for another flush. The flush happens at the next check scheduled by
+        /// `log.flush.scheduler.interval.ms`.
         "flush.ms" flush_interval: Duration = "9223372036854775807" | "9223372036854775807" in 0..=LONG,
-        /// The followers that `follower.replication.throttled.rate` holds back, as `partition:broker`; `*` is all (KIP-73).
+        /// The followers that `follower.replication.throttled.rate` applies to, as `partition:broker` pairs, or `*` for all
+        /// followers (KIP-73).
         "follower.replication.throttled.replicas" throttled_followers: ThrottledReplicas = "" | "",
     }
 }

@@ -1,21 +1,21 @@
-//! The types of configuration values, with their textual form.
+//! Configuration value types and their text representations.
 
 use std::sync::Arc;
 
 use crate::event::Acks;
 use crate::time::Duration;
 
-/// A value in Kafka's textual form.
+/// A configuration value that can be converted to and from Kafka's text representation.
 pub trait Value: Sized {
-    /// Errors: a description of the valid values.
+    /// Parses a value. On failure, the error describes the valid values.
     fn parse(text: &str) -> Result<Self, String>;
-    /// The text that [`Value::parse`] reads back.
+    /// Formats the value so that [`Value::parse`] can read it back.
     fn text(&self) -> String;
 }
 
 impl Value for u32 {
     fn parse(text: &str) -> Result<Self, String> {
-        text.parse().map_err(|_| "a whole number from 0 on is expected".to_owned())
+        text.parse().map_err(|_| "expected a non-negative integer".to_owned())
     }
     fn text(&self) -> String {
         self.to_string()
@@ -24,21 +24,21 @@ impl Value for u32 {
 
 impl Value for u64 {
     fn parse(text: &str) -> Result<Self, String> {
-        text.parse().map_err(|_| "a whole number from 0 on is expected".to_owned())
+        text.parse().map_err(|_| "expected a non-negative integer".to_owned())
     }
     fn text(&self) -> String {
         self.to_string()
     }
 }
 
-/// Kafka's times are whole ms; -1 and `Long.MAX` mean "never".
+/// Kafka's durations are whole milliseconds. Both -1 and `Long.MAX_VALUE` mean "never".
 impl Value for Duration {
     fn parse(text: &str) -> Result<Self, String> {
         match text.parse::<i64>() {
-            // Kafka has two ways to write "never": -1 for retention, `Long.MAX_VALUE` for intervals.
+            // Kafka writes "never" as -1 for retention and as `Long.MAX_VALUE` for intervals.
             Ok(-1 | i64::MAX) => Ok(Self::MAX),
-            Ok(ms) => u64::try_from(ms).map(Self::from_millis).map_err(|_| "a time in ms, or -1 for never, is expected".to_owned()),
-            Err(_) => Err("a time in whole ms is expected".to_owned()),
+            Ok(ms) => u64::try_from(ms).map(Self::from_millis).map_err(|_| "expected a duration in milliseconds, or -1 for no limit".to_owned()),
+            Err(_) => Err("expected a whole number of milliseconds".to_owned()),
         }
     }
     fn text(&self) -> String {
@@ -51,7 +51,7 @@ impl Value for bool {
         match text {
             "true" => Ok(true),
             "false" => Ok(false),
-            _ => Err("`true` or `false` is expected".to_owned()),
+            _ => Err("expected `true` or `false`".to_owned()),
         }
     }
     fn text(&self) -> String {
@@ -59,7 +59,7 @@ impl Value for bool {
     }
 }
 
-/// Kafka's `null` is the empty text.
+/// An empty string represents Kafka's `null`.
 impl Value for String {
     fn parse(text: &str) -> Result<Self, String> {
         Ok(text.to_owned())
@@ -69,10 +69,10 @@ impl Value for String {
     }
 }
 
-/// `broker.rack` or `client.rack`; `None` without one.
+/// The value of `broker.rack` or `client.rack`.
 pub type Rack = Arc<String>;
 
-/// `None` is the empty text, for Kafka's `null`.
+/// An empty string represents Kafka's `null` and parses as `None`.
 impl Value for Option<Rack> {
     fn parse(text: &str) -> Result<Self, String> {
         Ok((!text.is_empty()).then(|| Arc::new(text.to_owned())))
@@ -82,23 +82,23 @@ impl Value for Option<Rack> {
     }
 }
 
-/// How a leader chooses the replica from which a consumer should read (KIP-392).
+/// The policy that a leader uses to select a consumer's preferred read replica (KIP-392).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplicaSelector {
-    /// The leader itself.
+    /// Always selects the leader.
     Leader,
-    /// A follower in the consumer's rack.
+    /// Selects a follower in the consumer's rack.
     RackAware,
 }
 
-/// Kafka's classes, with or without their package.
+/// Accepts Kafka's selector class names, with or without the package.
 impl Value for ReplicaSelector {
     fn parse(text: &str) -> Result<Self, String> {
         match text.strip_prefix("org.apache.kafka.common.replica.").unwrap_or(text) {
-            // Kafka's default is `null`: the leader answers every consumer (KIP-392).
+            // Kafka's default is `null`, which means that the leader serves every consumer (KIP-392).
             "LeaderSelector" | "" => Ok(Self::Leader),
             "RackAwareReplicaSelector" => Ok(Self::RackAware),
-            _ => Err("`LeaderSelector` or `RackAwareReplicaSelector` is expected".to_owned()),
+            _ => Err("expected `LeaderSelector` or `RackAwareReplicaSelector`".to_owned()),
         }
     }
     fn text(&self) -> String {
@@ -110,7 +110,7 @@ impl Value for ReplicaSelector {
     }
 }
 
-/// The number of log directories: only that matters of `log.dirs`.
+/// The number of directories in `log.dirs`. The simulator ignores their names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogDirs(pub u8);
 
@@ -121,9 +121,9 @@ impl Value for LogDirs {
         names.sort_unstable();
         names.dedup();
         if names.len() < count || names.contains(&"") {
-            return Err("directories that differ, parted by commas, are wanted".to_owned());
+            return Err("expected a comma-separated list of distinct directories".to_owned());
         }
-        u8::try_from(count).map(Self).map_err(|_| "at most 255 directories are possible".to_owned())
+        u8::try_from(count).map(Self).map_err(|_| "expected at most 255 directories".to_owned())
     }
     fn text(&self) -> String {
         match self.0 {
@@ -139,7 +139,7 @@ impl Value for Acks {
             "0" => Ok(Self::None),
             "1" => Ok(Self::Leader),
             "all" | "-1" => Ok(Self::All),
-            _ => Err("`0`, `1` or `all` is expected".to_owned()),
+            _ => Err("expected `0`, `1` or `all`".to_owned()),
         }
     }
     fn text(&self) -> String {
@@ -159,10 +159,10 @@ macro_rules! words {
         pub enum $name { $($(#[doc = $word_doc])+ $variant),* }
 
         impl $name {
-            /// All values as text, in the order of the list.
+            /// The names of all values, in declaration order.
             pub const WORDS: &'static [&'static str] = &[$($word),*];
 
-            /// The value as text.
+            /// Returns the name of this value.
             #[must_use]
             pub fn word(self) -> &'static str {
                 self.as_word()
@@ -177,7 +177,7 @@ macro_rules! words {
             fn parse(text: &str) -> Result<Self, String> {
                 match text {
                     $($word => Ok(Self::$variant),)*
-                    _ => Err(format!("one of {} is expected", [$(concat!("`", $word, "`")),*].join(", "))),
+                    _ => Err(format!("expected one of {}", [$(concat!("`", $word, "`")),*].join(", "))),
                 }
             }
             fn text(&self) -> String {
@@ -192,33 +192,34 @@ pub(super) use words;
 words! {
     /// The source of a record's timestamp (KIP-32).
     TimestampType {
-        /// The producer.
+        /// The producer sets the timestamp.
         "CreateTime" CreateTime,
-        /// The leader, at the time of the append.
+        /// The leader sets the timestamp when it appends the record.
         "LogAppendTime" LogAppendTime,
     }
 }
 
 words! {
-    /// How a producer chooses the partition of a record that names none.
+    /// The strategy that a producer uses to select a partition for a record that does not specify one.
     Partitioner {
-        /// By the murmur2 hash of the key. Records without a key go to one partition until a batch is full (KIP-480, KIP-794).
+        /// Uses the murmur2 hash of the key. Records without a key stick to one partition until a batch is full (KIP-480, KIP-794).
         "default" Default,
-        /// All partitions in turn, whatever the key.
+        /// Cycles through all partitions and ignores the key.
         "round-robin" RoundRobin,
-        /// By the CRC32 of the key. Records without a key, or with an empty one, go to any partition. The default of librdkafka.
+        /// Uses the CRC32 of the key, and sends records with a null or empty key to a random partition. This is librdkafka's
+        /// default.
         "consistent_random" ConsistentRandom,
-        /// By the CRC32 of the key, also without one (librdkafka).
+        /// Uses the CRC32 of the key, even if the key is null (librdkafka).
         "consistent" Consistent,
-        /// As `default` (librdkafka's name).
+        /// The name that librdkafka uses for the `default` partitioner.
         "murmur2_random" Murmur2Random,
-        /// By the murmur2 hash of the key, also without one (librdkafka).
+        /// Uses the murmur2 hash of the key, even if the key is null (librdkafka).
         "murmur2" Murmur2,
-        /// By the FNV-1a hash of the key. Records without a key go to any partition (librdkafka, Sarama).
+        /// Uses the FNV-1a hash of the key, and sends records without a key to a random partition (librdkafka, Sarama).
         "fnv1a_random" Fnv1aRandom,
-        /// By the FNV-1a hash of the key, also without one (librdkafka).
+        /// Uses the FNV-1a hash of the key, even if the key is null (librdkafka).
         "fnv1a" Fnv1a,
-        /// To any partition, whatever the key (librdkafka).
+        /// Selects a random partition and ignores the key (librdkafka).
         "random" Random,
     }
 }

@@ -1,48 +1,52 @@
-//! Historical rules of Kafka that can be selected, each with an exhibit in the museum.
+//! Variants select historical Kafka behavior. Each variant has an exhibit in the museum.
 //!
-//! The doc comments in the list of [`Variants`] are also the descriptions in the scenario schema.
+//! The doc comments on the fields of [`Variants`] also serve as descriptions in the scenario schema.
 
 use super::value::{Value, words};
 
 words! {
-    /// Where a new follower truncates its log.
+    /// The rule that determines where a new follower truncates its log.
     Truncation {
-        /// Before KIP-101: at its own high watermark. This can lose acknowledged records, and logs can diverge.
+        /// Before KIP-101, the follower truncates to its own high watermark. This can lose acknowledged records and cause logs to
+        /// diverge.
         "high-watermark" HighWatermark,
-        /// KIP-101: where the leader's first larger epoch starts. Logs can diverge if the leader never had the follower's last
-        /// epoch.
+        /// With KIP-101, the follower truncates to the start of the leader's next higher epoch. Logs can still diverge if the
+        /// leader never had the follower's last epoch.
         "kip-101" Kip101,
-        /// KIP-279: at the end of the last epoch that both logs have. Since KIP-595 the Fetch response has it.
+        /// With KIP-279, the follower truncates to the end of the last epoch that both logs share. Since KIP-595, the Fetch
+        /// response carries this offset.
         "kip-279" Kip279,
     }
 }
 
 words! {
-    /// Whether a leader rejects requests with another leader epoch.
+    /// Whether a leader rejects requests that carry a different leader epoch.
     EpochFencing {
-        /// Before KIP-320: no. The fetch of a replica with outdated metadata counts as an acknowledgement.
+        /// Before KIP-320, the leader does not check the epoch. A fetch from a replica with stale metadata counts as an
+        /// acknowledgment.
         "off" Off,
-        /// Since KIP-320: with FENCED_LEADER_EPOCH for an older epoch, UNKNOWN_LEADER_EPOCH for a newer one.
+        /// Since KIP-320, the leader returns FENCED_LEADER_EPOCH for an older epoch and UNKNOWN_LEADER_EPOCH for a newer epoch.
         "kip-320" Kip320,
     }
 }
 
 words! {
-    /// The offset that a follower has to reach before it may join the ISR.
+    /// The offset that a follower must reach before it can join the ISR.
     IsrJoinRule {
-        /// Before KAFKA-7128: the leader's high watermark. That of a new leader may be below acknowledged records.
+        /// Before KAFKA-7128, the follower must reach only the leader's high watermark. A new leader's high watermark can be below
+        /// acknowledged records.
         "high-watermark" HighWatermark,
-        /// Since KAFKA-7128: also the start of the leader's epoch.
+        /// Since KAFKA-7128, the follower must also reach the start offset of the leader's epoch.
         "epoch-start" EpochStart,
     }
 }
 
 words! {
-    /// The replicas for which the high watermark waits while a change of the ISR is in flight.
+    /// The replicas that determine the high watermark while an ISR change is in flight.
     HwIsr {
-        /// The committed ISR, without the proposed replicas.
+        /// The leader uses only the committed ISR and ignores the proposed replicas.
         "committed" Committed,
-        /// Since KIP-497: the maximal ISR, which is the committed and the proposed one.
+        /// Since KIP-497, the leader uses the maximal ISR, which is the union of the committed and proposed ISRs.
         "maximal" Maximal,
     }
 }
@@ -50,94 +54,99 @@ words! {
 words! {
     /// The replicas that the leader may propose for the ISR, and that the controller accepts.
     IsrEligibility {
-        /// Before KIP-841: any replica.
+        /// Before KIP-841, any replica is eligible.
         "any" Any,
-        /// KIP-841: those of brokers that are neither fenced nor shutting down.
+        /// With KIP-841, a replica is eligible only if its broker is neither fenced nor shutting down.
         "not-fenced" NotFenced,
-        /// Since KIP-903: of these, those that fetch under their broker's present registration.
+        /// Since KIP-903, a replica must also have fetched with its broker's current broker epoch.
         "broker-epoch" BrokerEpoch,
     }
 }
 
 words! {
-    /// The time from which the retention of committed offsets counts.
+    /// The point at which the retention period of committed offsets starts.
     OffsetExpiry {
-        /// Before KIP-211: the commit, even if the group still has members.
+        /// Before KIP-211, the retention period starts at the commit, even if the group still has members.
         "per-commit" PerCommit,
-        /// Since KIP-211: the time at which the group became empty.
+        /// Since KIP-211, the retention period starts when the group becomes empty.
         "group-empty" GroupEmpty,
     }
 }
 
 words! {
-    /// The time from which `delete.retention.ms` of tombstones counts.
+    /// The point at which `delete.retention.ms` starts for a tombstone.
     TombstoneClock {
-        /// Before KIP-534: the last write to the segment's file. Every cleaning rewrites the file, so tombstones may stay for ever.
+        /// Before KIP-534, tombstone retention starts at the last write to the segment file. Every compaction rewrites the file, so
+        /// tombstones may never be removed.
         "segment-mtime" SegmentMtime,
-        /// Since KIP-534: the first cleaning, which stores it in the batch.
+        /// Since KIP-534, tombstone retention starts at the first compaction, which stores a delete horizon in the batch.
         "batch-horizon" BatchHorizon,
     }
 }
 
 words! {
-    /// What happens to the leader epoch when the ISR shrinks.
+    /// The effect of an ISR shrink on the leader epoch.
     IsrShrinkEpoch {
-        /// Before KAFKA-15021: it rises. Clients and followers are fenced, and have to find the same leader again.
+        /// Before KAFKA-15021, an ISR shrink bumps the leader epoch. Clients and followers are fenced and must rediscover the same
+        /// leader.
         "raised" Raised,
-        /// Since KAFKA-15021: it stays.
+        /// Since KAFKA-15021, an ISR shrink does not change the leader epoch.
         "kept" Kept,
     }
 }
 
 words! {
-    /// When a reassignment is complete.
+    /// The condition for completing a reassignment.
     ReassignmentEnd {
-        /// Before KAFKA-15665: when all added replicas are in sync.
+        /// Before KAFKA-15665, a reassignment completes when all added replicas are in sync.
         "added-in-sync" AddedInSync,
-        /// Since KAFKA-15665: if fewer replicas remain than there were, when all of them are in sync (KAFKA-19975).
+        /// Since KAFKA-15665, a reassignment that reduces the replication factor completes only when all remaining replicas are in
+        /// sync (KAFKA-19975).
         "all-in-sync" AllInSync,
     }
 }
 
 words! {
-    /// The size of the parts into which a producer splits a batch that was too large for the topic.
+    /// The way that a producer splits a batch that is too large for the topic.
     BatchSplit {
-        /// Before KAFKA-8350: `batch.size`. A smaller batch is sent again unchanged, and rejected again.
+        /// Before KAFKA-8350, the producer splits by `batch.size`. A batch smaller than `batch.size` is resent unchanged and
+        /// rejected again.
         "batch-size" BatchSize,
-        /// Since KAFKA-8350: the same at first; a part that is rejected again is split in half.
+        /// Since KAFKA-8350, the producer first splits by `batch.size` and then halves any batch that is rejected again.
         "halves" Halves,
     }
 }
 
 words! {
-    /// When a producer chooses another partition for records without a key.
+    /// The condition on which a producer switches partitions for records without a key.
     StickyPartitioner {
-        /// KIP-480, before 3.3: with every new batch.
+        /// Before 3.3, the producer switches partitions for every new batch (KIP-480).
         "per-batch" PerBatch,
-        /// Since KIP-794: after `batch.size` bytes.
+        /// Since KIP-794, the producer switches partitions after `batch.size` bytes.
         "per-bytes" PerBytes,
     }
 }
 
 words! {
-    /// How transactions are kept apart from late requests.
+    /// The way that transactions are protected against delayed requests.
     TransactionRules {
-        /// Before KIP-890: not at all. A late batch opens a transaction that nobody ends, or becomes part of the next one.
+        /// Before KIP-890, transactions have no protection against delayed requests. A late batch either starts a hanging
+        /// transaction or becomes part of the next transaction.
         "kip-98" Kip98,
-        /// KIP-890, part 1: a leader asks the coordinator whether the partition is in the transaction. A late batch can still
-        /// become part of the next one.
+        /// With KIP-890 part 1, the leader asks the coordinator whether the partition is in the transaction. A late batch can still
+        /// become part of the next transaction.
         "verification" Verification,
-        /// KIP-890, part 2 (transaction.version 2): each transaction has a producer epoch of its own.
+        /// With KIP-890 part 2 (transaction.version 2), every transaction uses a new producer epoch.
         "version-2" Version2,
     }
 }
 
 words! {
-    /// Whether a rule is in force.
+    /// The value of a variant that can only be enabled or disabled.
     Switch {
-        /// The rule is not in force.
+        /// The behavior is disabled.
         "off" Off,
-        /// The rule is in force.
+        /// The behavior is enabled.
         "on" On,
     }
 }
@@ -149,14 +158,14 @@ impl Switch {
     }
 }
 
-/// A historical rule that can be selected.
+/// The description of a variant that selects historical Kafka behavior.
 #[derive(Clone, Copy, Debug)]
 pub struct Variant {
-    /// The name in scenarios and in `--set`.
+    /// The name used in scenario files and with `--set`.
     pub name: &'static str,
-    /// What it decides, in one sentence.
+    /// A short description of the behavior that the variant controls.
     pub doc: &'static str,
-    /// Its values, the oldest rule first. The position of a value is its feature level.
+    /// The possible values, oldest behavior first. The index of a value is its feature level.
     pub words: &'static [&'static str],
     /// The value in the newest release.
     pub default: &'static str,
@@ -164,7 +173,7 @@ pub struct Variant {
 
 macro_rules! variants {
     ($($(#[doc = $doc:literal])+ $name:literal $field:ident: $type:ident = $default:ident),* $(,)?) => {
-        /// The rule in force for each question on which Kafka changed its mind.
+        /// The selected value of every variant. Each variant covers one behavior that has changed between Kafka releases.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub struct Variants { $($(#[doc = $doc])+ pub $field: $type),* }
 
@@ -175,7 +184,7 @@ macro_rules! variants {
         }
 
         impl Variants {
-            /// Every variant, in the order of the list.
+            /// All variants, in declaration order.
             pub const ALL: &'static [Variant] = &[$(Variant {
                 name: $name,
                 doc: concat!($($doc),+),
@@ -183,18 +192,18 @@ macro_rules! variants {
                 default: $type::$default.as_word(),
             }),*];
 
-            /// Sets one. Errors: no such variant, or no such word, in a sentence.
+            /// Sets a variant by name. Returns an error message if the variant or the value is unknown.
             pub fn set(&mut self, name: &str, word: &str) -> Result<(), String> {
                 match name {
                     $($name => {
                         self.$field = $type::parse(word)?;
                         Ok(())
                     })*
-                    _ => Err(format!("there is no variant `{name}`")),
+                    _ => Err(format!("unknown variant `{name}`")),
                 }
             }
 
-            /// The word of one; `None` when there is no such variant.
+            /// Returns the value of the named variant, or `None` if the variant does not exist.
             #[must_use]
             pub fn word(&self, name: &str) -> Option<&'static str> {
                 match name {
@@ -207,86 +216,91 @@ macro_rules! variants {
 }
 
 variants! {
-    /// How a replica that begins to follow finds where to cut its log.
+    /// The rule that determines where a replica truncates its log when it becomes a follower.
     "truncation" truncation: Truncation = Kip279,
-    /// Whether leader epochs are compared in Fetch, ListOffsets and OffsetForLeaderEpoch.
+    /// Whether brokers validate the leader epoch in Fetch, ListOffsets and OffsetForLeaderEpoch requests.
     "epoch-fencing" epoch_fencing: EpochFencing = Kip320,
-    /// How far a follower must have come to join the ISR.
+    /// The offset that a follower must reach to join the ISR.
     "isr-join-rule" isr_join_rule: IsrJoinRule = EpochStart,
-    /// Over which replicas a leader takes the high watermark while an ISR change is in flight.
+    /// The replicas that determine the high watermark while an ISR change is in flight.
     "hw-isr" hw_isr: HwIsr = Maximal,
-    /// Who may be proposed for the ISR.
+    /// The replicas that a leader may propose for the ISR.
     "isr-eligibility" isr_eligibility: IsrEligibility = BrokerEpoch,
-    /// Eligible leader replicas (KIP-966), which need `min-isr-hw` and bring it with them.
+    /// Whether eligible leader replicas (KIP-966) are enabled. Enabling them also enables `min-isr-hw`, which they require.
     "elr" elr: Switch = On,
-    /// Whether a voter asks if it would win before it raises the quorum epoch (KIP-996).
+    /// Whether a voter holds a pre-vote before incrementing the quorum epoch (KIP-996).
     "prevote" prevote: Switch = On,
-    /// Whether a quorum leader that no majority fetches from resigns (KAFKA-15489).
+    /// Whether a quorum leader resigns if it stops receiving fetches from a majority of voters (KAFKA-15489).
     "check-quorum" check_quorum: Switch = On,
-    /// Whether a voter change waits for a committed record of the leader's own epoch (KIP-853).
+    /// Whether a voter change waits until the leader has committed a record in its own epoch (KIP-853).
     "reconfig-guard" reconfig_guard: Switch = On,
-    /// Whether a voter is known by its disk's directory id as well as by its number (KIP-853).
+    /// Whether a voter is identified by its directory id as well as its node id (KIP-853).
     "voter-uuid" voter_uuid: Switch = On,
-    /// Whether the folder of a new or renamed file is synced as well as the file (KAFKA-3968, KAFKA-15312).
+    /// Whether the parent directory is also synced when a file is created or renamed (KAFKA-3968, KAFKA-15312).
     "folder-sync" folder_sync: Switch = On,
-    /// Whether an operator has formatted a replaced disk by the time its server starts again (`kafka-storage.sh format`). Off, the
-    /// server ends itself.
+    /// Whether the operator formats a replaced disk (`kafka-storage.sh format`) before its server restarts. If the variant is off,
+    /// the server exits at startup.
     "formats-disks" formats_disks: Switch = On,
-    /// Whether a consumer compares its position's epoch with a new leader's log before it reads on (KIP-320).
+    /// Whether a consumer validates its position's leader epoch against a new leader's log before it resumes fetching (KIP-320).
     "position-validation" position_validation: Switch = On,
-    /// Whether a consumer that a follower calls out of range asks the leader before it gives its position up (KIP-392).
+    /// Whether a consumer that gets OFFSET_OUT_OF_RANGE from a follower retries with the leader before resetting its position
+    /// (KIP-392).
     "out-of-range-asks-leader" out_of_range_asks_leader: Switch = On,
-    /// Whether a commit is refused whose generation or member epoch is not the present one.
+    /// Whether the coordinator rejects an offset commit whose generation or member epoch is not current.
     "commit-fencing" commit_fencing: Switch = On,
-    /// Whether a static member's new id is stored at once, so that the old one is fenced everywhere (KAFKA-8500, KAFKA-10284).
+    /// Whether the coordinator persists a static member's new member id immediately, so that any later coordinator also fences the
+    /// old id (KAFKA-8500, KAFKA-10284).
     "static-member-fencing" static_member_fencing: Switch = On,
-    /// Whether members that joined and never sync are put out, so that their group can go on (KAFKA-12890).
+    /// Whether the coordinator removes members that join but never send SyncGroup, so that the group can make progress
+    /// (KAFKA-12890).
     "sync-timer" sync_timer: Switch = On,
-    /// From when on a committed offset grows old.
+    /// The point at which the retention period of a committed offset starts.
     "offset-expiry" offset_expiry: OffsetExpiry = GroupEmpty,
-    /// Whether clients tell a topic from a later one of the same name by its id (KIP-516).
+    /// Whether clients use topic ids to distinguish a recreated topic from an earlier topic with the same name (KIP-516).
     "topic-ids" topic_ids: Switch = On,
-    /// From when on a tombstone has been there long enough.
+    /// The point at which the retention period of a tombstone starts.
     "tombstone-clock" tombstone_clock: TombstoneClock = BatchHorizon,
-    /// Whether the cleaner cleans as much as its map holds, where a segment has more keys than that (KAFKA-3894). Off, it stops.
+    /// Whether the log cleaner compacts part of a segment that has more keys than fit in its offset map (KAFKA-3894). If the
+    /// variant is off, the cleaner stops.
     "cleaner-partial-map" cleaner_partial_map: Switch = On,
-    /// Whether the cleaner keeps the first batch of each leader epoch, if only as a header, so that who copies a cleaned log learns
-    /// where the epoch began. No release of Kafka does.
+    /// Whether the log cleaner keeps at least the header of the first batch in each leader epoch, so that followers of a compacted
+    /// log learn where the epoch started. No Kafka release keeps these headers.
     "cleaner-keeps-epochs" cleaner_keeps_epochs: Switch = Off,
-    /// Whether the cleaner leaves a batch with tombstones the horizon that it has (KIP-534). Off, each cleaning moves it on; no
-    /// release of Kafka does.
+    /// Whether the log cleaner preserves the existing delete horizon of a batch with tombstones (KIP-534). If the variant is off,
+    /// every compaction advances the horizon, which no Kafka release does.
     "cleaner-keeps-horizons" cleaner_keeps_horizons: Switch = On,
-    /// Whether retention goes by the records' timestamps (KIP-33). Off, by when a segment's file was last written.
+    /// Whether retention is based on record timestamps (KIP-33). If the variant is off, retention is based on the segment file's
+    /// modification time.
     "retention-by-record-time" retention_by_record_time: Switch = On,
-    /// Whether `min.insync.replicas` above the number of replicas counts as that number, and the high watermark stands still while
-    /// fewer than that are in sync (KAFKA-15583).
+    /// Whether `min.insync.replicas` is capped at the replication factor, and the high watermark stops advancing while the ISR is
+    /// below that minimum (KAFKA-15583).
     "min-isr-hw" min_isr_hw: Switch = On,
-    /// Whether `unclean.leader.election.enable` has an effect (KAFKA-12670); an operator's order has it always.
+    /// Whether `unclean.leader.election.enable` has any effect (KAFKA-12670). An operator can always request an unclean election.
     "unclean-election" unclean_election: Switch = On,
     /// Whether a partition keeps its leader epoch when its ISR shrinks (KAFKA-15021).
     "isr-shrink-epoch" isr_shrink_epoch: IsrShrinkEpoch = Kept,
-    /// Whether leadership goes back to preferred replicas by itself (KAFKA-13682).
+    /// Whether the controller automatically moves leadership back to the preferred replicas (KAFKA-13682).
     "leader-balancing" leader_balancing: Switch = On,
-    /// Whether voters can be added and removed while the cluster runs (KIP-853).
+    /// Whether voters can be added and removed while the cluster is running (KIP-853).
     "voter-changes" voter_changes: Switch = On,
-    /// When a reassignment is complete.
+    /// The condition for completing a reassignment.
     "reassignment-end" reassignment_end: ReassignmentEnd = AllInSync,
-    /// How large the pieces of a producer's batch are that was too large for the topic.
+    /// The way that a producer splits a batch that is too large for the topic.
     "batch-split" batch_split: BatchSplit = Halves,
-    /// How transactions are kept apart from late requests.
+    /// The way that transactions are protected against delayed requests.
     "transactions" transactions: TransactionRules = Version2,
-    /// Whether offsets in a transaction are refused from a consumer that has lost its partitions, and whether its successor waits
-    /// for them (KIP-447).
+    /// Whether the coordinator rejects transactional offset commits from a consumer that has lost its partitions, and makes the new
+    /// owner wait for pending commits (KIP-447).
     "txn-offset-fencing" txn_offset_fencing: Switch = On,
-    /// Whether a coordinator ignores answers to markers from its earlier term (KAFKA-16352). Off, they end its waiting for the
-    /// present ones.
+    /// Whether a transaction coordinator ignores responses to markers that it sent in an earlier coordinator epoch (KAFKA-16352).
+    /// If the variant is off, stale responses count as acknowledgments of the current markers.
     "marker-terms" marker_terms: Switch = On,
-    /// When a producer turns to another partition with records that have no key.
+    /// The condition on which a producer switches partitions for records without a key.
     "sticky-partitioner" sticky_partitioner: StickyPartitioner = PerBytes,
 }
 
 impl Variants {
-    /// The feature level of a variant: the position of its value, 0 being the oldest rule.
+    /// Returns the feature level of a variant, which is the index of its selected value. Level 0 is the oldest behavior.
     #[must_use]
     pub fn level(&self, name: &str) -> Option<u16> {
         let variant = Self::ALL.iter().find(|variant| variant.name == name)?;
@@ -294,11 +308,11 @@ impl Variants {
         u16::try_from(index).ok()
     }
 
-    /// Sets a variant by its feature level. Errors: a description, if there is no such variant or level.
+    /// Sets a variant by feature level. Returns an error message if the variant or the level does not exist.
     pub fn set_level(&mut self, name: &str, level: u16) -> Result<(), String> {
         let variant =
-            Self::ALL.iter().find(|variant| variant.name == name).ok_or_else(|| format!("there is no variant `{name}`"))?;
-        let word = variant.words.get(usize::from(level)).ok_or_else(|| format!("`{name}` has no level {level}"))?;
+            Self::ALL.iter().find(|variant| variant.name == name).ok_or_else(|| format!("unknown variant `{name}`"))?;
+        let word = variant.words.get(usize::from(level)).ok_or_else(|| format!("variant `{name}` has no feature level {level}"))?;
         self.set(name, word)
     }
 }

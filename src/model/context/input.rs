@@ -1,6 +1,4 @@
-//! What a turn begins with: messages from other processes, deadlines, and what the scenario wants.
-//!
-//! Called by: the world, which makes inputs; machines, which take them.
+//! The inputs of a state machine: messages from other processes, deadlines, and commands from the scenario.
 
 use bytes::Bytes;
 
@@ -10,165 +8,165 @@ use crate::ids::{BrokerId, CorrelationId, Offset, PartitionIndex, ProcessId, Pro
 use crate::protocol::{CreateTopicsRequest, NamedPartition, OffsetToCommit, Request, Response};
 use crate::time::{Duration, Timestamp};
 
-/// What a turn begins with.
+/// The input to one call of a state machine's `step` method.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The process lives: its first turn. Its disk may hold what an earlier incarnation wrote.
+    /// The first input after a process starts. The disk may contain data written by an earlier incarnation.
     Started,
-    /// Something arrived.
+    /// A message arrived from another process.
     Message(Message),
-    /// `next_deadline` has come.
+    /// The time returned by `next_deadline` has been reached.
     Deadline,
-    /// To a broker whose disk holds up everything else: its next heartbeat is due, or this came of the last one.
+    /// An input for the heartbeat thread of a broker that is otherwise blocked on its disk. `None` means that the next heartbeat is
+    /// due, and `Some` carries the result of the previous heartbeat.
     Heartbeat(Option<Message>),
-    /// The scenario wants something of it.
+    /// A command from the scenario.
     Command(Command),
 }
 
-/// What arrives from other processes.
+/// A message or connection event from another process.
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// A request to be answered with [`Context::reply`](super::Context::reply), now or later, at most once.
+    /// A request. The receiver responds at most once, immediately or later, by calling [`Context::reply`](super::Context::reply).
     Request {
-        /// Who asks.
+        /// The sender of the request.
         from: ProcessId,
-        /// Where the answer goes.
+        /// The return address for the response.
         reply_to: ReplyTo,
-        /// The request.
         request: Request,
     },
-    /// The answer to an earlier request.
+    /// The response to an earlier request.
     Response {
-        /// Who answers.
+        /// The sender of the response.
         from: ProcessId,
-        /// On which connection.
+        /// The purpose of the connection that carried the response.
         purpose: Purpose,
-        /// Which request.
+        /// The correlation id of the request.
         correlation: CorrelationId,
-        /// The answer.
         response: Response,
     },
-    /// A connection of ours was reset: what is unanswered on it stays so.
+    /// A connection opened by this process was reset. Requests in flight on the connection will never receive a response.
     Disconnected {
-        /// The server it led to.
+        /// The server at the other end of the connection.
         from: ProcessId,
-        /// What it was for.
+        /// The purpose of the connection.
         purpose: Purpose,
     },
-    /// A connection of ours did not come about in time: no request has left.
+    /// A connection attempt by this process timed out before any request was sent.
     Unconnected {
-        /// The server it was to lead to.
+        /// The server that the process tried to connect to.
         from: ProcessId,
-        /// What it was for.
+        /// The purpose of the connection.
         purpose: Purpose,
     },
 }
 
-/// A command of the scenario to a process.
+/// A command from the scenario to a process.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Command {
-    /// To a producer: send this record.
+    /// Instructs a producer to send a record.
     Send(NewRecord),
-    /// To a transactional producer: make this call.
+    /// Instructs a transactional producer to call a transaction API.
     Transact(TransactionCall, Option<Box<ConsumedOffsets>>),
-    /// To an admin: create topics.
+    /// Instructs an admin client to create topics.
     CreateTopics(CreateTopicsRequest),
-    /// To an admin: describe a topic (Metadata).
+    /// Instructs an admin client to describe a topic with a Metadata request.
     DescribeTopic(String),
-    /// To an admin: ask the cluster this.
+    /// Instructs an admin client to send the given request to the cluster.
     Ask(Request),
-    /// To an admin: do this about a group.
+    /// Instructs an admin client to perform an operation on a consumer group.
     Group(GroupOrder),
-    /// To an admin: do this about transactions.
+    /// Instructs an admin client to perform an operation on transactions.
     Transactions(TransactionOrder),
-    /// To a consumer: do this.
+    /// Instructs a consumer to perform an operation.
     Consume(ConsumerCommand),
-    /// To the clients of a service.
+    /// Passes a call from a service to one of its Kafka clients.
     Service(Box<ServiceCall>),
-    /// To a server: end yourself in order (SIGTERM).
+    /// Instructs a server to shut down gracefully (SIGTERM).
     ShutDown,
 }
 
-/// Consumed offsets that are committed with a transaction, and whose they are.
+/// The consumed offsets to commit as part of a transaction, and the group member that consumed them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConsumedOffsets {
     pub group: GroupId,
-    /// The generation or member epoch; -1 without a consumer.
+    /// The generation or member epoch, or -1 if there is no consumer.
     pub epoch: i32,
     pub member: MemberId,
     pub instance: Option<InstanceId>,
     pub partitions: Vec<OffsetToCommit>,
 }
 
-/// What an application does with its consumer besides polling.
+/// A call, other than `poll`, that an application makes on its consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsumerCommand {
-    /// Reads these topics from now on, as a member of its group.
+    /// Subscribes to the given topics as a member of the consumer group.
     Subscribe(Vec<String>),
-    /// Reads all topics whose names match this pattern, as a member of its group.
+    /// Subscribes to all topics that match a pattern, as a member of the consumer group.
     SubscribePattern(String),
-    /// Reads these partitions from now on, alone.
+    /// Assigns the given partitions manually, without group management.
     Assign(Vec<NamedPartition>),
-    /// Reads nothing from now on, and leaves its group.
+    /// Unsubscribes from all topics and leaves the group.
     Unsubscribe,
-    /// Reads on from elsewhere: in one partition, or in all it has.
+    /// Moves the consumer's position in one partition, or in all assigned partitions if none is given.
     Seek(Option<NamedPartition>, SeekTo),
-    /// Fetches nothing of these partitions for a while; of all it has when none is named.
+    /// Pauses fetching from the given partitions, or from all assigned partitions if the list is empty.
     Pause(Vec<NamedPartition>),
-    /// Fetches them again.
+    /// Resumes fetching from paused partitions.
     Resume(Vec<NamedPartition>),
-    /// Commits its positions.
+    /// Commits the consumer's current positions.
     Commit,
-    /// Ends in order: commits if it commits by itself, and leaves its group (static members do not, in the classic protocol).
+    /// Closes the consumer, which commits its offsets if auto-commit is enabled and then leaves the group. In the classic protocol,
+    /// static members do not leave the group.
     Close,
 }
 
-/// What an operator wants of a group.
+/// An admin operation on a consumer group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupOrder {
-    /// To know which groups there are.
+    /// Lists all groups.
     List,
-    /// To know what it is doing.
+    /// Describes the state and members of a group.
     Describe(GroupId),
-    /// To know how far it has come, by what it has committed.
+    /// Fetches a group's committed offsets.
     FetchOffsets(GroupId),
-    /// To know where the partitions of a topic begin and end, and, if a time is named, which is the first record of each that is
-    /// not older (no group's affair).
+    /// Lists the start and end offsets of a topic's partitions. If a timestamp is given, the operation also finds the first record
+    /// at or after that time in each partition. No group is involved.
     ListOffsets(String, Option<Timestamp>),
-    /// It to be forgotten, with all its offsets.
+    /// Deletes a group and all of its offsets.
     Delete(GroupId),
-    /// Its offsets of a topic, or of one partition of it, to be forgotten.
+    /// Deletes a group's offsets for a topic or for one of the topic's partitions.
     DeleteOffsets(GroupId, String, Option<PartitionIndex>),
-    /// Its members to read on from elsewhere.
+    /// Resets a group's committed offsets.
     Reset {
-        /// Which group.
+        /// The group whose offsets are reset.
         group: GroupId,
-        /// In which topic.
+        /// The topic whose offsets are reset.
         topic: String,
-        /// In which partition; in all of them without.
+        /// The partition to reset, or `None` for all partitions of the topic.
         partition: Option<PartitionIndex>,
-        /// From where; what lies outside the log is brought within it.
+        /// The new position. A position outside the log is clamped to the log's offset range.
         to: SeekTo,
     },
 }
 
-/// What an operator wants of transactions.
+/// An admin operation on transactions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TransactionOrder {
-    /// To know which transactional ids there are.
+    /// Lists all transactional ids.
     List,
-    /// To know the state of one.
+    /// Describes the state of a transactional id.
     Describe(TransactionalId),
-    /// Its open transaction to be aborted, and its producer to be fenced. `timeout` is the new `transaction.timeout.ms`.
+    /// Aborts the open transaction of a transactional id and fences its producer. `timeout` is the new `transaction.timeout.ms`.
     Terminate { id: TransactionalId, timeout: Duration },
-    /// To know the producers of a partition, as its leader or one of its replicas knows them.
+    /// Describes the producers of a partition, as seen by the leader or by a specific replica.
     DescribeProducers { partition: NamedPartition, broker: Option<BrokerId> },
-    /// A hanging transaction to be aborted in one partition, without its coordinator.
+    /// Aborts a hanging transaction in one partition, bypassing the transaction coordinator.
     Abort { partition: NamedPartition, producer: ProducerIdentity, coordinator_epoch: i32 },
 }
 
 impl GroupOrder {
-    /// The group it is about.
+    /// Returns the group that the operation applies to, if any.
     #[must_use]
     pub fn group(&self) -> Option<&GroupId> {
         match self {
@@ -181,7 +179,7 @@ impl GroupOrder {
         }
     }
 
-    /// The topic whose offsets it is about.
+    /// Returns the topic whose offsets the operation applies to, if any.
     #[must_use]
     pub fn topic(&self) -> Option<&str> {
         match self {
@@ -190,7 +188,7 @@ impl GroupOrder {
         }
     }
 
-    /// The one partition it is about, if it is about one.
+    /// Returns the partition that the operation is limited to, if any.
     #[must_use]
     pub fn partition(&self) -> Option<PartitionIndex> {
         match self {
@@ -200,45 +198,45 @@ impl GroupOrder {
     }
 }
 
-/// Where a consumer reads on.
+/// The target position of a consumer seek.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SeekTo {
-    /// At the log start.
+    /// The log start offset.
     Beginning,
-    /// At the end.
+    /// The end of the log.
     End,
-    /// At this offset, which need not be in the log.
+    /// A specific offset, which may be outside the log.
     Offset(Offset),
-    /// At the first record that is not older.
+    /// The first record whose timestamp is at or after the given time.
     Timestamp(Timestamp),
 }
 
 /// A record for a producer to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewRecord {
-    /// Its key; without one the partitioner is free.
+    /// The record key. If there is no key, the partitioner may choose any partition.
     pub key: Option<Bytes>,
-    /// Its value; `None` is a tombstone.
+    /// The record value, or `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// Its headers, in order; keys may repeat.
+    /// The record headers, in order. Header keys may repeat.
     pub headers: Vec<(String, Option<Bytes>)>,
-    /// A partition named by the application, which overrules the partitioner.
+    /// The partition specified by the application, which overrides the partitioner.
     pub partition: Option<PartitionIndex>,
-    /// A CreateTime given by the application; else the producer's wall clock.
+    /// The CreateTime timestamp specified by the application. The default is the producer's wall-clock time.
     pub timestamp: Option<Timestamp>,
 }
 
-/// The address of an answer, and whose request it answers.
+/// The return address of a request, which identifies the client, the connection and the request itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplyTo {
     /// The sender of the request.
     pub client: ProcessId,
-    /// On which connection.
+    /// The connection on which the request arrived.
     pub connection: ConnectionNumber,
-    /// What that is for.
+    /// The purpose of the connection.
     pub purpose: Purpose,
-    /// Which request.
+    /// The correlation id of the request.
     pub correlation: CorrelationId,
-    /// The event of the request, kept for the trail of whatever answers it later.
+    /// The step at which the request was sent, which becomes the origin of a later response.
     pub origin: Step,
 }

@@ -1,10 +1,9 @@
-//! What a machine is and all it can see: one input, one [`Context`].
+//! The state machine interface. Each call of [`Machine::step`], known as a *turn*, receives one input and one [`Context`].
 //!
-//! Invariant: what is not in `self`, the input or the Context does not exist: no clock, no luck, no network, no disk.
-//! Whatever a machine does leaves through the Context, in order: events, disk calls, messages.
+//! Invariant: a state machine can access only `self`, the input and the context. There is no other source of time, randomness,
+//! network access or disk access. All events, disk operations and messages go through the context, in order.
 //!
-//! Called by: the world, once per turn. Only `sim/disk` implements [`Disk`] for real bytes; the Context implements it by
-//! passing the calls on, counting them.
+//! Only `sim/disk` implements [`Disk`] with actual storage. The context implements [`Disk`] by counting calls and forwarding them.
 
 mod input;
 mod outbox;
@@ -30,90 +29,95 @@ pub use input::{
 pub use outbox::{Effect, Outbox, Outgoing, Payload};
 pub use service::{ClientCall, ClientReply, PartitionChange, SentReply, ServiceCall, ServiceRecord, ServiceReply};
 
-/// A broker, controller, producer, consumer or admin: a synchronous, total state machine.
+/// A broker, controller, producer, consumer or admin client, implemented as a synchronous state machine that handles every input.
 pub trait Machine {
-    /// Takes one input to its end.
+    /// Processes one input to completion.
     fn step(&mut self, input: Input, cx: &mut Context<'_>);
 
-    /// When it wants an [`Input::Deadline`] at the latest, on its own `mono` clock. The world holds one wake-up per process.
+    /// Returns the latest time, on the process's monotonic clock, at which the state machine needs an [`Input::Deadline`]. The
+    /// simulator schedules one wakeup per process.
     fn next_deadline(&self) -> Option<Instant>;
 
-    /// When it wants an [`Input::Heartbeat`] while its disk stands still. Only brokers have a thread for that.
+    /// Returns the time at which the state machine needs an [`Input::Heartbeat`] while its disk is stalled. Only brokers have a
+    /// separate heartbeat thread.
     fn next_heartbeat(&self) -> Option<Instant> {
         None
     }
 }
 
-/// A server's disk: bytes in files, as a page cache over a device sees them.
+/// A server's disk, modeled as files in a page cache on top of a storage device.
 ///
-/// A call answers at once and adds its latency to the turn. Writing is not syncing: after a power failure only what was
-/// synced is sure to be there, and a new, renamed or deleted entry only after [`Disk::sync_folder`].
+/// Each call returns immediately and adds its latency to the time taken by the current input. A write is not durable until it is
+/// synced, so a power failure may lose unsynced data. Creating, renaming or deleting a file is durable only after
+/// [`Disk::sync_folder`].
 pub trait Disk {
-    /// Appends to a file, which is made if need be. Returns the position of the first byte written.
-    /// Errors: [`StorageError::Io`], [`StorageError::DiskFull`].
+    /// Appends to a file, creating the file if necessary, and returns the position of the first byte written. Fails with
+    /// [`StorageError::Io`] or [`StorageError::DiskFull`].
     fn append(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError>;
-    /// Reads `count` bytes from `at`; copies nothing when they lie in one appended chunk.
-    /// Errors: [`StorageError::NoSuchFile`], [`StorageError::ShortRead`], [`StorageError::Io`].
+    /// Reads `count` bytes starting at position `at`. The read does not copy if a single append wrote all of the bytes. Fails with
+    /// [`StorageError::NoSuchFile`], [`StorageError::ShortRead`] or [`StorageError::Io`].
     fn read(&mut self, file: FilePath, at: u64, count: u64) -> Result<Bytes, StorageError>;
-    /// The length of a file in bytes; `None` when there is none.
+    /// Returns the length of a file in bytes, or `None` if the file does not exist.
     fn len(&mut self, file: FilePath) -> Option<u64>;
-    /// Cuts a file to its first `to` bytes. Errors: [`StorageError::NoSuchFile`], [`StorageError::Io`].
+    /// Truncates a file to `to` bytes. Fails with [`StorageError::NoSuchFile`] or [`StorageError::Io`].
     fn truncate(&mut self, file: FilePath, to: u64) -> Result<(), StorageError>;
-    /// Gives a file another name; a file of that name is replaced. Errors: [`StorageError::NoSuchFile`], [`StorageError::Io`].
+    /// Renames a file, replacing any existing file with the new name. Fails with [`StorageError::NoSuchFile`] or
+    /// [`StorageError::Io`].
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError>;
-    /// Gives a folder with all its files another name in the same log directory; nothing happens when there is none. A folder
-    /// of that name must not hold anything. Errors: [`StorageError::Io`].
+    /// Renames a directory within the same log directory, or does nothing if the source does not exist. The target directory must
+    /// be empty. Fails with [`StorageError::Io`].
     fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError>;
-    /// Removes a file; nothing happens when there is none. Errors: [`StorageError::Io`].
+    /// Deletes a file if it exists. Fails with [`StorageError::Io`].
     fn delete(&mut self, file: FilePath) -> Result<(), StorageError>;
-    /// The files of a folder, in the order of their names.
+    /// Lists the files in a directory, sorted by name.
     fn list(&mut self, folder: Folder) -> Vec<FileName>;
-    /// The folders that hold a file, in order.
+    /// Lists the non-empty directories in sorted order.
     fn folders(&mut self) -> Vec<Folder>;
-    /// Makes a file's bytes durable (fsync). Errors: [`StorageError::NoSuchFile`], [`StorageError::Io`].
+    /// Makes a file's contents durable (fsync). Fails with [`StorageError::NoSuchFile`] or [`StorageError::Io`].
     fn sync(&mut self, file: FilePath) -> Result<(), StorageError>;
-    /// Makes a folder's entries durable (fsync of the directory). Errors: [`StorageError::Io`].
+    /// Makes a directory's entries durable (fsync on the directory). Fails with [`StorageError::Io`].
     fn sync_folder(&mut self, folder: Folder) -> Result<(), StorageError>;
-    /// Sets the server's wall clock, which is the modification time of every following write.
+    /// Sets the server's wall-clock time, which later writes use as their modification time.
     fn set_wall(&mut self, now: Timestamp);
-    /// When a file was last written to, by the wall clock of its server; a new name changes nothing. `None` when there is none.
+    /// Returns a file's modification time according to the server's wall clock, or `None` if the file does not exist. Renaming a
+    /// file does not change its modification time.
     fn modified(&mut self, file: FilePath) -> Option<Timestamp>;
-    /// Gives a file another time of its last writing (utimes). Errors: [`StorageError::NoSuchFile`], [`StorageError::Io`].
+    /// Sets a file's modification time (utimes). Fails with [`StorageError::NoSuchFile`] or [`StorageError::Io`].
     fn set_modified(&mut self, file: FilePath, to: Timestamp) -> Result<(), StorageError>;
 }
 
-/// Read-only access to a disk: no call fails, takes time or changes anything.
+/// Read-only access to a disk. Calls never fail, take no simulated time and have no side effects.
 pub trait DiskView {
-    /// The folders that hold a file, in order.
+    /// Lists the non-empty directories in sorted order.
     fn folders(&self) -> Vec<Folder>;
-    /// The files of a folder, in the order of their names.
+    /// Lists the files in a directory, sorted by name.
     fn files(&self, folder: Folder) -> Vec<FileName>;
-    /// What a file holds, as the page cache has it; `None` when there is none.
+    /// Returns a file's contents as seen through the page cache, or `None` if the file does not exist.
     fn content(&self, file: FilePath) -> Option<Bytes>;
-    /// The bytes of a file that a power failure may take, in order.
+    /// Returns the byte ranges of a file that a power failure could lose, in order.
     fn not_durable(&self, file: FilePath) -> Vec<Range<u64>>;
-    /// Whether a power failure leaves the file under its name.
+    /// Returns whether the file's directory entry would survive a power failure.
     fn is_entry_durable(&self, file: FilePath) -> bool;
 }
 
-/// Which process a turn belongs to, and what its clocks show.
+/// The identity and clock readings of the process that is handling an input.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
-    /// True time; for the events only, machines never see it.
+    /// The true simulation time, which is used only for events and is never visible to state machines.
     pub at: Instant,
-    /// The process.
+    /// The process that is handling the input.
     pub process: ProcessId,
-    /// Its life.
+    /// The incarnation of the process.
     pub incarnation: Incarnation,
-    /// Its monotonic clock: 0 when the process began; all deadlines are on it.
+    /// The process's monotonic clock, which starts at 0 when the process starts. All deadlines use this clock.
     pub mono: Instant,
-    /// Its wall clock, which may be skewed and may jump.
+    /// The process's wall clock, which may be skewed and may jump.
     pub wall: Timestamp,
-    /// What this turn follows from.
+    /// The cause and origin of the input.
     pub trail: Trail,
 }
 
-/// A machine's window on the world, for one turn.
+/// A state machine's access to clocks, randomness, the network and the disk while it handles one input.
 pub struct Context<'a> {
     moment: Moment,
     disk: &'a mut dyn Disk,
@@ -123,50 +127,51 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
-    /// The window of one turn.
+    /// Creates the context for one input.
     #[inline]
     pub fn new(moment: Moment, disk: &'a mut dyn Disk, choices: &'a mut Choices, out: &'a mut Outbox) -> Self {
         disk.set_wall(moment.wall);
         Self { moment, disk, choices, out, disk_failures: Vec::new() }
     }
 
-    /// The process whose turn it is.
+    /// Returns the id of the current process.
     #[must_use]
     pub fn process(&self) -> ProcessId {
         self.moment.process
     }
 
-    /// Which life of it.
+    /// Returns the incarnation of the current process.
     #[must_use]
     pub fn incarnation(&self) -> Incarnation {
         self.moment.incarnation
     }
 
-    /// Its monotonic clock.
+    /// Returns the time on the process's monotonic clock.
     #[must_use]
     pub fn mono(&self) -> Instant {
         self.moment.mono
     }
 
-    /// Its wall clock, in ms.
+    /// Returns the time on the process's wall clock, in milliseconds.
     #[must_use]
     pub fn wall(&self) -> Timestamp {
         self.moment.wall
     }
 
-    /// Why this is happening: to be kept with whatever is parked or due later.
+    /// Returns the cause and origin of the current work. Store the trail with any delayed operation or timer.
     #[must_use]
     pub fn trail(&self) -> Trail {
         self.moment.trail
     }
 
-    /// The newest event of the run so far: what just happened, as the cause of what it releases.
+    /// Returns the step of the most recent event in the run, for use as the cause of any delayed operations that the event
+    /// completes.
     #[must_use]
     pub fn latest(&self) -> Step {
         self.out.next_step.0.checked_sub(1).map_or(Step::NONE, Step)
     }
 
-    /// Goes on with something parked earlier: what follows happens for its sake.
+    /// Restores the trail of a delayed operation, so that subsequent events are attributed to that operation.
     pub fn resume(&mut self, trail: Trail) {
         self.moment.trail = trail;
     }
@@ -176,14 +181,14 @@ impl<'a> Context<'a> {
         self.choices.choose(kind, subject, odds)
     }
 
-    /// Emits an event. Returns its step, to be kept as the cause of what it releases.
+    /// Emits an event and returns its step, for use as the cause of any delayed operations that the event completes.
     #[track_caller]
     pub fn emit(&mut self, fact: impl Into<Fact>) -> Step {
         self.emit_at(fact.into(), self.moment.trail, Location::caller())
     }
 
-    /// Sends a request on this process's connection to `to` for `purpose`, which the network opens if there is none.
-    /// Requests on one connection arrive in order, or not at all.
+    /// Sends a request over this process's connection to `to` for `purpose`, opening the connection if necessary. Requests on one
+    /// connection may be lost but are never reordered.
     #[track_caller]
     pub fn request(&mut self, to: ProcessId, purpose: Purpose, correlation: CorrelationId, request: Request) {
         if !self.out.count_effect() {
@@ -195,59 +200,61 @@ impl<'a> Context<'a> {
         self.out.effects.push(Effect::Send(Outgoing { sent, origin: sent, to, payload }));
     }
 
-    /// Answers a request.
+    /// Sends the response to a request.
     #[track_caller]
     pub fn reply(&mut self, reply_to: ReplyTo, response: Response) {
         self.reply_because(reply_to, response, self.moment.trail.cause, Location::caller());
     }
 
-    /// Answers a parked request, because of the event that released it.
+    /// Sends the response to a delayed request, and records the event `released_by` as its cause.
     #[track_caller]
     pub fn reply_released(&mut self, reply_to: ReplyTo, response: Response, released_by: Step) {
         self.reply_because(reply_to, response, released_by, Location::caller());
     }
 
-    /// Whether this process has opened a connection that does not exist yet: what it has sent there has not left.
+    /// Returns whether a connection from this process is still being established, in which case its requests have not been sent
+    /// yet.
     #[must_use]
     pub fn is_connecting(&self, server: ProcessId, purpose: Purpose) -> bool {
         self.out.connecting.contains(&(server, purpose))
     }
 
-    /// Closes this process's connection to a server; what is still unanswered on it stays so.
+    /// Closes this process's connection to a server. Requests in flight on the connection will never receive a response.
     pub fn close(&mut self, server: ProcessId, purpose: Purpose) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::Close { server, purpose });
         }
     }
 
-    /// Closes the connection that a request came on, as a server does that has no other way to say no.
+    /// Closes the connection on which a request arrived. A server does this when it has no other way to report an error.
     pub fn disconnect(&mut self, reply_to: ReplyTo) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::Disconnect { reply_to });
         }
     }
 
-    /// Hands a reply over to the service that this process belongs to. It is no event, and is lost if the process dies in this turn.
+    /// Passes a reply to the service that owns this process. The reply produces no event, and is lost if the process crashes while
+    /// handling the current input.
     pub fn hand_over(&mut self, reply: ServiceReply) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::HandOver(Box::new(reply)));
         }
     }
 
-    /// Ends the process in order after this turn, as requested.
+    /// Exits the process cleanly after the current input, to complete a requested shutdown.
     pub fn exit(&mut self) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::Exit);
         }
     }
 
-    /// Whether the process ends in order after this turn.
+    /// Returns whether the process will exit cleanly after the current input.
     #[must_use]
     pub fn is_exiting(&self) -> bool {
         self.out.effects.iter().any(|effect| matches!(effect, Effect::Exit))
     }
 
-    /// Ends the process after this turn: it can not go on.
+    /// Halts the process after the current input because of a fatal error.
     pub fn halt(&mut self, why: String) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::Halt { why });
@@ -278,8 +285,8 @@ impl<'a> Context<'a> {
     }
 }
 
-/// Writes count as effects and do not happen after the process's death; reads still work, because their results have no effect. Every
-/// failure is noted (see [`Context::take_disk_failures`]).
+/// Writes count as effects and are dropped once the process has crashed. Reads still work after a crash, because their results can
+/// no longer affect anything. The context records every failure (see [`Context::take_disk_failures`]).
 impl Disk for Context<'_> {
     fn append(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
         if !self.out.count_effect() {
@@ -331,13 +338,13 @@ impl Disk for Context<'_> {
 }
 
 impl Context<'_> {
-    /// The disk errors of this turn since the last call, by log directory. After one, the directory is not to be trusted any more,
-    /// even if the failed call was handled. (Kafka's `LogDirFailureChannel`.)
+    /// Returns and clears the disk errors that occurred while handling the current input, each with its log directory. After any
+    /// error, the directory must be treated as failed, even if the caller handled the error (Kafka's `LogDirFailureChannel`).
     pub fn take_disk_failures(&mut self) -> Vec<(LogDirectory, StorageError)> {
         std::mem::take(&mut self.disk_failures)
     }
 
-    /// Whether this turn has emitted such a fact.
+    /// Returns whether a matching event has been emitted while handling the current input.
     #[must_use]
     pub fn has_emitted(&self, is_match: impl Fn(&Fact) -> bool) -> bool {
         self.out.events.iter().any(|(event, _)| is_match(&event.fact))

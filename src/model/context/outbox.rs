@@ -1,6 +1,6 @@
-//! What leaves a turn: events, messages, and the count of effects at which a process may die.
+//! The output of one call of `step`: events, messages, and the effect counter that lets a process crash partway through the call.
 //!
-//! Called by: the Context, which fills it; the world, which empties it.
+//! The context fills the outbox, and the simulator drains it.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -12,108 +12,108 @@ use crate::security::Peer;
 
 use super::{ReplyTo, ServiceReply};
 
-/// What leaves a turn besides events and disk calls.
+/// An output of a state machine other than an event or a disk operation.
 #[derive(Clone, Debug)]
 pub enum Effect {
-    /// A message for the network to carry.
+    /// A message to send over the network.
     Send(Outgoing),
     /// A client closes its connection to a server.
     Close {
-        /// The server.
+        /// The server at the other end of the connection.
         server: ProcessId,
-        /// Which connection.
+        /// The purpose of the connection.
         purpose: Purpose,
     },
-    /// A server closes the connection that a request came on.
+    /// A server closes the connection on which a request arrived.
     Disconnect {
-        /// The request.
+        /// The request whose connection is closed.
         reply_to: ReplyTo,
     },
-    /// A server closes the connection that a request came on, since the login of its client has failed.
+    /// A server closes the connection on which a request arrived, because the client failed to authenticate.
     RefuseLogin {
-        /// The request.
+        /// The request whose connection is closed.
         reply_to: ReplyTo,
-        /// The event of the refusal.
+        /// The event that reports the authentication failure.
         cause: Step,
     },
-    /// A client of a service answers.
+    /// A Kafka client returns a reply to the service that owns it.
     HandOver(Box<ServiceReply>),
     /// The process has shut down cleanly, as requested.
     Exit,
-    /// The process ends itself (Kafka's `Exit.halt`).
+    /// The process halts because of a fatal error (Kafka's `Exit.halt`).
     Halt {
-        /// Why, for people.
+        /// A human-readable reason for the halt.
         why: String,
     },
 }
 
-/// A message on its way out.
+/// An outgoing message.
 #[derive(Clone, Debug)]
 pub struct Outgoing {
-    /// The step of its [`NetworkFact::MessageSent`](crate::event::NetworkFact::MessageSent): its name.
+    /// The step of the message's [`NetworkFact::MessageSent`](crate::event::NetworkFact::MessageSent) event, which identifies the
+    /// message.
     pub sent: Step,
-    /// The step that the receiver's events should name as the request they serve.
+    /// The step of the originating request, which the receiver's events use as their origin.
     pub origin: Step,
-    /// The receiver.
+    /// The recipient of the message.
     pub to: ProcessId,
-    /// What it says.
+    /// The request or response that the message carries.
     pub payload: Payload,
 }
 
-/// A request or a response with its address.
+/// A request or response with its routing information.
 #[derive(Clone, Debug)]
 pub enum Payload {
-    /// A request on the client's connection for this purpose (opened if there is none).
+    /// A request on the client's connection for the given purpose. The network opens the connection if necessary.
     Request {
-        /// Which connection.
+        /// The purpose of the connection.
         purpose: Purpose,
-        /// Which request.
+        /// The correlation id of the request.
         correlation: CorrelationId,
-        /// The request.
         request: Request,
     },
-    /// The answer to a request.
+    /// The response to a request.
     Response {
-        /// Which request.
+        /// The return address of the request.
         reply_to: ReplyTo,
-        /// The answer.
         response: Response,
     },
 }
 
-/// Collects what a turn does, in order.
+/// Collects the events and effects of one call of `step`, in order.
 ///
-/// Disk calls and sends share one counter of effects. After effect `last_effect` the process lives on until it tries the
-/// next one: that is refused, and its later effects and events are dropped. So every effect has its event, if the machine emits
-/// that before it tries another effect.
+/// Disk operations and sends share one effect counter. After effect number `last_effect`, the process keeps running until it
+/// attempts another effect. The process crashes at that point, and the outbox drops that effect and all later effects and events.
+/// Every completed effect therefore has its event, provided that the state machine emits the event before attempting the next
+/// effect.
 #[derive(Debug, Default)]
 pub struct Outbox {
-    /// The events so far, each with the line that emitted it.
+    /// The events emitted so far, each with the source location that emitted it.
     pub events: Vec<(Event, &'static Location<'static>)>,
-    /// The effects so far.
+    /// The effects produced so far.
     pub effects: Vec<Effect>,
     /// The step of the next event.
     pub next_step: Step,
-    /// How many effects there were.
+    /// The number of effects completed so far.
     pub effect_count: u32,
-    /// The last effect that still happens, counted from 1; `None` for all.
+    /// The one-based number of the last effect that completes before a crash, or `None` if no crash is planned.
     pub last_effect: Option<u32>,
-    /// Whether the process died: an effect was refused.
+    /// Whether the process has crashed by attempting an effect after `last_effect`.
     pub is_dead: bool,
-    /// The connections that the process has opened and that do not exist yet.
+    /// The process's connections that are still being established.
     pub connecting: Vec<(ProcessId, Purpose)>,
-    /// The client whose request the turn handles, in a cluster that knows its clients.
+    /// The client whose request is being handled, if the cluster has security enabled.
     pub peer: Option<Arc<Peer>>,
 }
 
 impl Outbox {
-    /// An empty outbox whose first event gets this step.
+    /// Creates an empty outbox whose first event will have the given step.
     #[must_use]
     pub fn starting_at(next_step: Step) -> Self {
         Self { next_step, ..Self::default() }
     }
 
-    /// Counts an effect; false when the process died before it.
+    /// Counts an effect. Returns `false` if the process crashed before the effect.
     pub(super) fn count_effect(&mut self) -> bool {
         self.is_dead |= self.last_effect.is_some_and(|last| self.effect_count >= last);
         self.effect_count += u32::from(!self.is_dead);

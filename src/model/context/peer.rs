@@ -1,4 +1,4 @@
-//! The part of a [`Context`] for servers that know who their clients are.
+//! The [`Context`] methods that servers use for authentication and authorization.
 
 use std::sync::Arc;
 
@@ -9,21 +9,22 @@ use crate::protocol::Response;
 use crate::security::Peer;
 
 impl Context<'_> {
-    /// The client whose request this turn handles. `None` in a cluster without security, and for the servers and their operator, who
-    /// may do everything.
+    /// Returns the client whose request is being handled. Returns `None` if security is disabled, or if the sender is a server or
+    /// the operator, both of which have unrestricted access.
     #[must_use]
     pub fn peer(&self) -> Option<&Arc<Peer>> {
         self.out.peer.as_ref()
     }
 
-    /// Closes the connection of a client whose login has failed; `cause` is the event that says so.
+    /// Closes the connection of a client that failed to authenticate. `cause` is the event that reports the failure.
     pub fn refuse_login(&mut self, reply_to: ReplyTo, cause: Step) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::RefuseLogin { reply_to, cause });
         }
     }
 
-    /// Lets `amend` change the answer to a request before it leaves, and its event with it. Returns whether this turn has answered it.
+    /// Calls `amend` to modify the pending response to a request, and updates the response's event to match. Returns `false` if no
+    /// response to the request was produced while handling the current input.
     pub fn amend_reply(&mut self, to: ReplyTo, amend: impl FnOnce(&mut Response)) -> bool {
         let answer = self.out.effects.iter_mut().find_map(|effect| match effect {
             Effect::Send(Outgoing { sent, payload: Payload::Response { reply_to, response }, .. }) if *reply_to == to => {

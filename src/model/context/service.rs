@@ -1,9 +1,7 @@
-//! What a service asks of its Kafka clients, and what they answer.
+//! The calls that a service makes on its Kafka clients, and the replies to those calls.
 //!
-//! A service is a program of the user's that lives in the world: one process with any number of clients. Its code runs outside of the
-//! machines, in a host, which passes each call in as a command and takes the replies out as effects.
-//!
-//! Called by: the host of services; the machine of their clients.
+//! A service is a user program that runs inside the simulation as one process with any number of clients. The service's code runs
+//! in a host, outside the state machines. The host passes each call in as a command and collects the replies as effects.
 
 use bytes::Bytes;
 
@@ -15,66 +13,68 @@ use crate::ids::{LeaderEpoch, Offset, PartitionIndex};
 use crate::protocol::{NamedPartition, OffsetToCommit, Response};
 use crate::time::Timestamp;
 
-/// A call of a service to one of its clients.
+/// A call from a service to one of its Kafka clients.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceCall {
-    /// The client, by its number in the process.
+    /// The index of the client within the process.
     pub client: u8,
-    /// Finds the reply. Each call of a process has another one.
+    /// A number that is unique within the process and matches the call to its reply.
     pub number: u32,
     pub call: ClientCall,
 }
 
-/// What a service asks of a client. Each call is answered with [`ClientReply::Done`] unless something else is said.
+/// An operation that a service requests from a Kafka client. The reply is [`ClientReply::Done`] unless the variant states
+/// otherwise.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClientCall {
-    /// Creates the client, under a `client.id`.
+    /// Creates the client with the given `client.id`.
     OpenProducer(String, Box<ProducerConfig>),
     OpenConsumer(String, Box<ConsumerConfig>),
     OpenAdmin(String),
-    /// To a producer: send this record. Answered with [`ClientReply::Sent`].
+    /// Sends a record through a producer. The reply is [`ClientReply::Sent`].
     Send {
         topic: String,
         record: NewRecord,
     },
-    /// To a producer: send what waits. Answered when no record is left.
+    /// Flushes a producer. The reply arrives when no records are outstanding.
     Flush,
-    /// To a producer: how many records have not ended. Answered with [`ClientReply::Count`].
+    /// Counts a producer's outstanding records. The reply is [`ClientReply::Count`].
     CountUnsent,
-    /// To a transactional producer.
+    /// Calls a transaction API on a transactional producer.
     Transact(TransactionCall, Option<Box<ConsumedOffsets>>),
-    /// To a consumer: read these topics as a member of its group. A name that begins with `^` is a regular expression.
+    /// Subscribes a consumer to topics as a member of its group. A name that starts with `^` is a regular expression.
     Subscribe(Vec<String>),
-    /// To a consumer: read nothing, and leave the group.
+    /// Unsubscribes a consumer from all topics and leaves the group.
     Unsubscribe,
-    /// To a consumer: read these partitions, from there or as configured.
+    /// Assigns partitions to a consumer. A partition without an explicit start position uses the configured default.
     Assign(Vec<(NamedPartition, Option<SeekTo>)>),
     Seek(NamedPartition, SeekTo),
     Pause(Vec<NamedPartition>),
     Resume(Vec<NamedPartition>),
-    /// To a consumer: return one record, or what else there is to tell. Answered when there is something.
+    /// Polls a consumer. The reply arrives when a record, an error or another notification is available.
     Poll,
-    /// The rebalance listener has returned: the partitions that it was told of are revoked.
+    /// Signals that the rebalance listener has returned, so the consumer can finish revoking the partitions.
     ListenerReturned,
-    /// To a consumer: these offsets belong to the next commit.
+    /// Stores offsets for a consumer's next commit.
     Store(Vec<OffsetToCommit>),
-    /// To a consumer: commit these offsets, or what is stored. Answered with [`ClientReply::Committed`].
+    /// Commits the given offsets, or the stored offsets if none are given. The reply is [`ClientReply::Committed`].
     Commit(Option<Vec<OffsetToCommit>>),
-    /// The same; a poll tells how it has ended.
+    /// Commits offsets asynchronously. A later poll reports the result of the commit.
     CommitAsync(Option<Vec<OffsetToCommit>>),
-    /// To a consumer: its group, for a transaction. Answered with [`ClientReply::Group`].
+    /// Requests a consumer's group metadata for use in a transaction. The reply is [`ClientReply::Group`].
     GroupMetadata,
-    /// To an admin. Answered with [`ClientReply::Answered`].
+    /// Runs a command on an admin client. The reply is [`ClientReply::Answered`].
     Administer(Box<Command>),
-    /// A consumer commits what is stored if it commits by itself, and leaves its group. A producer drops what it has not sent.
+    /// Closes the client. A consumer commits its stored offsets if auto-commit is enabled, and then leaves its group. A producer
+    /// discards any unsent records.
     Close,
 }
 
-/// A reply to a service.
+/// A reply from a Kafka client to a service.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceReply {
     pub client: u8,
-    /// That of the call.
+    /// The number of the call that this reply belongs to.
     pub number: u32,
     pub reply: ClientReply,
 }
@@ -85,29 +85,30 @@ pub enum ClientReply {
     Sent(SentReply),
     Count(u32),
     Record(Box<ServiceRecord>),
-    /// The partitions of a group's member change. The listener may commit before those that are [`PartitionChange::Revoking`] are gone.
+    /// The assignment of a group member changed. For [`PartitionChange::Revoking`], the listener can still commit offsets before
+    /// the partitions are revoked.
     Partitions(PartitionChange, Vec<NamedPartition>),
-    /// An error of a partition, of a topic, or without a name of the whole consumer.
+    /// An error for the named partition or topic, or for the whole consumer if no name is given.
     Failed(ErrorCode, Option<String>),
-    /// The service has not polled for `max.poll.interval.ms`, and has left its group.
+    /// The consumer left its group because the service did not poll within `max.poll.interval.ms`.
     PollOverdue,
     Committed(Vec<(NamedPartition, Offset)>, Option<ErrorCode>),
     Group(ConsumedOffsets),
-    /// An admin's answer, and the responses that it was made of.
+    /// The result of an admin operation, and the underlying protocol responses.
     Answered(Option<ErrorCode>, Vec<Response>),
 }
 
-/// What became of a record.
+/// The result of sending a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SentReply {
-    /// `None` if the record never got one.
+    /// The record's partition, or `None` if the producer never chose one.
     pub partition: Option<PartitionIndex>,
-    /// The record's offset; without one with `acks=0`.
+    /// The record's offset or the send error. With `acks=0`, a successful send has no offset.
     pub result: Result<Option<Offset>, ErrorCode>,
     pub timestamp: Timestamp,
 }
 
-/// A record as a service gets it.
+/// A consumed record, as delivered to a service.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServiceRecord {
     pub partition: NamedPartition,
@@ -116,16 +117,16 @@ pub struct ServiceRecord {
     pub timestamp: Timestamp,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
-    /// In order; keys may repeat.
+    /// The record headers, in order. Header keys may repeat.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-/// How the partitions of a group's member change.
+/// The kind of change to a group member's assignment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionChange {
     Assigned,
-    /// They will be revoked when the listener has returned.
+    /// The partitions will be revoked after the rebalance listener returns.
     Revoking,
-    /// Another member may have them already.
+    /// The partitions were lost, and another member may already own them.
     Lost,
 }

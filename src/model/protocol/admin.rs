@@ -1,4 +1,4 @@
-//! CreateTopics (API 19). Sent to any broker, which forwards it to the controller (KIP-590).
+//! CreateTopics (API 19). A client sends the request to any broker, which forwards it to the controller (KIP-590).
 
 use super::refusal::refused;
 use crate::error::ErrorCode;
@@ -10,26 +10,27 @@ use crate::time::Duration;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateTopicsRequest {
     pub topics: Vec<NewTopic>,
-    /// How long the controller may take.
+    /// The maximum time to wait for the controller to complete the request.
     pub timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NewTopic {
     pub name: String,
-    /// The number of partitions; ignored if there is an assignment.
+    /// The number of partitions, which is ignored if an explicit assignment is given.
     pub partitions: u32,
-    /// The number of replicas of each partition; ignored if there is an assignment.
+    /// The replication factor, which is ignored if an explicit assignment is given.
     pub replication_factor: u16,
-    /// The replicas of each partition, the preferred leader first; if empty, the controller chooses them.
+    /// The replicas of each partition, starting with the preferred leader. If the list is empty, the controller places the
+    /// replicas.
     pub assignment: Vec<Vec<BrokerId>>,
-    /// The topic's own configuration, as Kafka's keys and values.
+    /// The topic's configuration overrides, as Kafka keys and values.
     pub config: Vec<(String, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateTopicsResponse {
-    /// In the order of the request.
+    /// The result for each topic, in request order.
     pub topics: Vec<CreatedTopic>,
 }
 
@@ -41,7 +42,7 @@ pub struct CreatedTopic {
 }
 
 impl CreateTopicsRequest {
-    #[allow(clippy::unused_self, reason = "every payload describes itself; this one has nothing to say")]
+    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
     pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
 }
 

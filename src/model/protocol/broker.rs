@@ -11,17 +11,17 @@ use crate::ids::{BrokerEpoch, BrokerId, Incarnation, Offset, TopicPartition};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerRegistrationRequest {
     pub broker: BrokerId,
-    /// Identifies the process: each start of a broker has another one.
+    /// Identifies the broker process. The incarnation changes each time the broker starts.
     pub incarnation: Incarnation,
-    /// The broker epoch at its last clean shutdown; `None` if the last shutdown was unclean (KIP-966).
+    /// The broker epoch at the last clean shutdown, or `None` if the last shutdown was unclean (KIP-966).
     pub previous_broker_epoch: Option<BrokerEpoch>,
-    /// `broker.rack`
+    /// The value of `broker.rack`.
     pub rack: Option<Arc<String>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokerRegistrationResponse {
-    /// The broker epoch. Errors: DUPLICATE_BROKER_REGISTRATION while the session of another incarnation lasts.
+    /// The new broker epoch, or DUPLICATE_BROKER_REGISTRATION if another incarnation still has an active session.
     pub result: Result<BrokerEpoch, ErrorCode>,
 }
 
@@ -30,31 +30,32 @@ pub struct BrokerHeartbeatRequest {
     pub broker: BrokerId,
     /// The broker epoch of the sender's registration.
     pub epoch: BrokerEpoch,
-    /// The end (exclusive) of the metadata that the broker has applied.
+    /// The exclusive end offset of the metadata that the broker has applied.
     pub current_metadata_offset: Offset,
-    /// The broker requests to be fenced, or to stay so.
+    /// Whether the broker wants to be fenced or to remain fenced.
     pub want_fence: bool,
-    /// The broker requests a controlled shutdown.
+    /// Whether the broker is requesting a controlled shutdown.
     pub want_shut_down: bool,
-    /// The replicas whose log directory has failed: they can neither lead nor be in sync.
+    /// The replicas in failed log directories. An offline replica cannot be the leader or a member of the ISR.
     ///
-    /// Kafka differs: there a broker reports failed directories, and the controller knows the directory of each replica (KIP-858).
+    /// Kafka differs: a Kafka broker reports its failed directories, and the controller tracks the directory of each replica
+    /// (KIP-858).
     pub offline_replicas: Vec<TopicPartition>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BrokerHeartbeatResponse {
-    /// STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED or NOT_CONTROLLER.
+    /// The error, if any: STALE_BROKER_EPOCH, BROKER_ID_NOT_REGISTERED or NOT_CONTROLLER.
     pub error: Option<ErrorCode>,
-    /// The broker has applied the metadata up to its own registration.
+    /// Whether the broker has applied the metadata log up to its own registration record.
     pub is_caught_up: bool,
     pub is_fenced: bool,
-    /// The broker may stop now.
+    /// Whether the broker may now complete its shutdown.
     pub should_shut_down: bool,
 }
 
 impl BrokerRegistrationRequest {
-    #[allow(clippy::unused_self, reason = "every payload describes itself; this one has nothing to say")]
+    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
     pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
 }
 
@@ -78,7 +79,7 @@ impl BrokerHeartbeatResponse {
 
 refused! {
     BrokerRegistrationRequest: |_, code| BrokerRegistrationResponse { result: Err(code) },
-    // As in Kafka's schema, where a broker is fenced unless the controller says otherwise.
+    // As in Kafka's schema, `is_fenced` defaults to true.
     BrokerHeartbeatRequest: |_, code| BrokerHeartbeatResponse {
         error: Some(code),
         is_caught_up: false,

@@ -1,6 +1,6 @@
-//! The canonical form of requests, in which a recorded session keeps what applications have sent.
+//! The canonical encoding of requests, which session files use to store the requests of external clients.
 //!
-//! Responses have none: a session that runs again makes them anew.
+//! Responses have no canonical encoding, because replaying a session regenerates them.
 
 use super::*;
 use crate::config::IsolationLevel;

@@ -1,6 +1,6 @@
-//! Fetch (API 1), with which consumers read, followers replicate, and brokers follow the metadata log.
+//! Fetch (API 1), which consumers use to read records, followers use to replicate, and brokers use to follow the metadata log.
 //!
-//! Kafka differs: no fetch sessions (KIP-227); each request names all its partitions.
+//! Kafka differs: the simulator has no fetch sessions (KIP-227), so every request lists all of its partitions.
 
 use super::refusal::refused;
 use crate::event::canonical::record_fields;
@@ -18,50 +18,51 @@ use crate::time::Duration;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchRequest {
-    /// The replica that fetches; `None` for a consumer.
+    /// The fetching replica, or `None` for a consumer.
     pub replica: Option<ReplicaState>,
-    /// The longest time for which the leader may wait for `min_bytes`.
+    /// The maximum time that the leader waits for `min_bytes` of data.
     pub max_wait: Duration,
-    /// The leader answers at once if it has at least this number of bytes.
+    /// The leader responds immediately if at least this many bytes are available.
     pub min_bytes: u32,
-    /// The size limit of the response. The first batch is sent whole even if it is larger (KIP-74).
+    /// The maximum size of the response. The first batch is returned in full even if it exceeds the limit (KIP-74).
     pub max_bytes: u32,
-    /// The rack of the consumer (KIP-392); `None` for a replica.
+    /// The consumer's rack (KIP-392), or `None` for a replica.
     pub rack: Option<Arc<String>>,
     pub isolation: IsolationLevel,
     pub partitions: Vec<FetchPartition>,
 }
 
-/// The identity of a replica that fetches (KIP-903).
+/// The identity of a fetching replica (KIP-903).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplicaState {
     pub broker: BrokerId,
-    /// The broker epoch of its registration; `None` before it has one.
+    /// The replica's broker epoch, or `None` if the broker has not registered yet.
     pub epoch: Option<BrokerEpoch>,
-    /// The id of its log directory, if the voters of the quorum are identified by it (KIP-853).
+    /// The replica's directory id, if quorum voters are identified by directory id (KIP-853).
     pub directory: Option<DirectoryId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchPartition {
     pub partition: TopicPartition,
-    /// The leader epoch that the sender knows. The leader rejects any other (KIP-320); `None` is not checked.
+    /// The sender's current leader epoch. The leader rejects a request with a different epoch (KIP-320), and `None` skips the
+    /// check.
     pub current_leader_epoch: Option<LeaderEpoch>,
-    /// The first offset to return. A replica acknowledges everything below it.
+    /// The first offset to return. A fetch from a replica acknowledges all records below this offset.
     pub fetch_offset: Offset,
-    /// The epoch of the sender's last record, by which the leader detects that the logs diverge (KIP-595).
+    /// The epoch of the sender's last record, which the leader uses to detect log divergence (KIP-595).
     pub last_fetched_epoch: Option<LeaderEpoch>,
-    /// The log start offset of the replica that fetches.
+    /// The log start offset of the fetching replica.
     pub log_start_offset: Offset,
-    /// The size limit for this partition.
+    /// The maximum number of bytes to return for this partition.
     pub partition_max_bytes: u32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchResponse {
-    /// An error of the whole request.
+    /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// In the order of the request.
+    /// The result for each partition, in request order.
     pub partitions: Vec<FetchedPartition>,
 }
 
@@ -73,25 +74,25 @@ pub struct FetchedPartition {
     pub high_watermark: Offset,
     /// The leader's log start offset.
     pub log_start_offset: Offset,
-    /// Where the sender's log diverges from the leader's: it has to truncate its log and fetch again.
+    /// The point at which the sender's log diverges from the leader's log. The sender must truncate its log and fetch again.
     pub diverging_epoch: Option<DivergingEpoch>,
-    /// With FENCED_LEADER_EPOCH or NOT_LEADER_OR_FOLLOWER: the leader, if known (KIP-951).
+    /// The current leader, if it is known and the error is FENCED_LEADER_EPOCH or NOT_LEADER_OR_FOLLOWER (KIP-951).
     pub current_leader: Option<LeaderIdAndEpoch>,
-    /// The next records are only in this snapshot, which has to be fetched first (KIP-630).
+    /// A snapshot that the sender must fetch first, because the requested records are no longer in the log (KIP-630).
     pub snapshot: Option<SnapshotId>,
-    /// The replica from which the consumer should read instead (KIP-392).
+    /// The replica that the consumer should fetch from instead of the leader (KIP-392).
     pub preferred_read_replica: Option<BrokerId>,
-    /// Whole batches in offset order. The first may begin below the fetch offset.
+    /// Complete batches in offset order. The first batch may start before the fetch offset.
     pub batches: Vec<Bytes>,
-    /// With `read_committed`: the aborted transactions among them, as the producer and the first offset of each.
+    /// For `read_committed` fetches, the producer id and first offset of each aborted transaction in the returned batches.
     pub aborted: Vec<(ProducerId, Offset)>,
 }
 
-/// The largest epoch in the leader's log that is not larger than the one in the request.
+/// The largest epoch in the leader's log that is less than or equal to the request's last fetched epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DivergingEpoch {
     pub epoch: LeaderEpoch,
-    /// The end (exclusive) of that epoch in the leader's log.
+    /// The exclusive end offset of the epoch in the leader's log.
     pub end_offset: Offset,
 }
 
@@ -102,14 +103,15 @@ pub struct LeaderIdAndEpoch {
 }
 
 impl FetchedPartition {
-    /// The most informative offset, for the trace: that of the divergence, else the first batch's, else the high watermark.
+    /// Returns the offset to show in the trace. In order of preference, this is the divergence offset, the first batch's base
+    /// offset or the high watermark.
     fn telling_offset(&self) -> Offset {
         let diverging = self.diverging_epoch.map(|diverging| diverging.end_offset);
         let first = self.batches.first().and_then(|batch| base_offset_of(batch));
         diverging.or(first).unwrap_or(self.high_watermark)
     }
 
-    /// An answer with an error and without records.
+    /// Creates a partition response that has an error and no records.
     #[must_use]
     pub fn refused(partition: TopicPartition, error: ErrorCode, current_leader: Option<LeaderIdAndEpoch>) -> Self {
         Self {
@@ -135,7 +137,7 @@ impl FetchRequest {
 }
 
 impl FetchResponse {
-    /// The trace names one partition: the first with batches, an error or a divergence.
+    /// Reports one partition in the trace: the first partition that has batches, an error or a diverging epoch.
     pub(super) fn describe(&self, facts: &mut MessageFacts) {
         let is_notable =
             |item: &&FetchedPartition| !item.batches.is_empty() || item.error.is_some() || item.diverging_epoch.is_some();

@@ -1,8 +1,8 @@
-//! Groups: FindCoordinator (API 10), JoinGroup (11), Heartbeat (12), LeaveGroup (13), SyncGroup (14), DescribeGroups (15),
-//! ListGroups (16), DeleteGroups (42), ConsumerGroupHeartbeat (68), ConsumerGroupDescribe (69).
+//! Consumer group APIs: FindCoordinator (API 10), JoinGroup (11), Heartbeat (12), LeaveGroup (13), SyncGroup (14), DescribeGroups
+//! (15), ListGroups (16), DeleteGroups (42), ConsumerGroupHeartbeat (68) and ConsumerGroupDescribe (69).
 //!
-//! Kafka differs: subscriptions and assignments of the classic protocol are bytes, which the coordinator passes on without reading
-//! them; here they are structs.
+//! Kafka differs: in Kafka's classic protocol, subscriptions and assignments are opaque bytes that the coordinator forwards. The
+//! simulator represents them as structs.
 
 use super::refusal::refused;
 use crate::error::ErrorCode;
@@ -13,7 +13,7 @@ use crate::time::Duration;
 
 use super::NamedPartition;
 
-/// What a coordinator is responsible for.
+/// The type of coordinator to look up.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum CoordinatorType {
     #[default]
@@ -24,77 +24,77 @@ pub enum CoordinatorType {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FindCoordinatorRequest {
     pub of: CoordinatorType,
-    /// Groups or transactional ids.
+    /// The group ids or transactional ids to look up.
     pub groups: Vec<GroupId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FindCoordinatorResponse {
-    /// For each requested group. Errors: COORDINATOR_NOT_AVAILABLE, INVALID_GROUP_ID.
+    /// The coordinator of each requested group, or an error: COORDINATOR_NOT_AVAILABLE or INVALID_GROUP_ID.
     pub coordinators: Vec<(GroupId, Result<BrokerId, ErrorCode>)>,
 }
 
-/// A member's input for the assignor (Kafka's `ConsumerProtocolSubscription`).
+/// A member's input to the assignor (Kafka's `ConsumerProtocolSubscription`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subscription {
     /// The subscribed topics.
     pub topics: Vec<String>,
-    /// The partitions that it has now, for cooperative and sticky assignors.
+    /// The partitions that the member currently owns, for use by the cooperative and sticky assignors.
     pub owned: Vec<NamedPartition>,
-    /// The generation in which it was assigned those; -1 if unknown.
+    /// The generation in which the member received its owned partitions, or -1 if unknown.
     pub generation: i32,
-    /// `client.rack`
+    /// The value of `client.rack`.
     pub rack: Option<String>,
 }
 
-/// Requests to join a group, or to take part in its rebalance.
+/// A request to join a group or to rejoin it during a rebalance.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroupRequest {
     pub group: GroupId,
-    /// Empty if the member has no id yet.
+    /// The member id, which is empty if the coordinator has not assigned one yet.
     pub member: MemberId,
-    /// `group.instance.id` of a static member (KIP-345).
+    /// The `group.instance.id` of a static member (KIP-345).
     pub instance: Option<InstanceId>,
-    /// `client.id`
+    /// The value of `client.id`.
     pub client: std::sync::Arc<String>,
-    /// The member is removed if it sends no heartbeat for this time.
+    /// The coordinator removes the member if no heartbeat arrives within this time.
     pub session_timeout: Duration,
-    /// The member is removed if it does not join again within this time (`max.poll.interval.ms`).
+    /// During a rebalance, the coordinator removes the member if it does not rejoin within this time (`max.poll.interval.ms`).
     pub rebalance_timeout: Duration,
     /// The supported assignors in order of preference, each with the member's subscription.
     pub protocols: Vec<(String, Subscription)>,
 }
 
-/// Sent when all members have joined.
+/// The response to JoinGroup, which the coordinator sends once all members have joined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JoinGroupResponse {
-    /// MEMBER_ID_REQUIRED comes with the id to join with (KIP-394).
+    /// The error, if any. With MEMBER_ID_REQUIRED, the response contains the member id to rejoin with (KIP-394).
     pub error: Option<ErrorCode>,
-    /// The new generation; -1 with an error.
+    /// The new generation, or -1 on error.
     pub generation: i32,
-    /// The assignor that all members support.
+    /// The selected assignor, which all members support.
     pub protocol: Option<String>,
-    /// The member that computes the assignment.
+    /// The group leader, which computes the assignment.
     pub leader: MemberId,
-    /// The id of the receiver.
+    /// The member id of the recipient.
     pub member: MemberId,
-    /// All members with their subscriptions; empty except for the leader.
+    /// All members and their subscriptions. Only the group leader receives a non-empty list.
     pub members: Vec<(MemberId, Option<InstanceId>, Subscription)>,
-    /// The leader keeps the present assignment: it is a static member that has restarted (KIP-814).
+    /// Whether the group leader should skip computing an assignment, because it is a static member that has restarted (KIP-814).
     pub skip_assignment: bool,
 }
 
-/// Requests the member's assignment. The leader's request has the assignments of all members.
+/// A request for the member's assignment. The group leader's request also carries the assignments of all members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncGroupRequest {
     pub group: GroupId,
     pub generation: i32,
     pub member: MemberId,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
-    /// The assignor named in the answer to JoinGroup.
+    /// The assignor selected in the JoinGroup response.
     pub protocol: Option<String>,
-    /// Empty except from the leader.
+    /// The assignment of each member. Only the group leader sends a non-empty list.
     pub assignments: Vec<(MemberId, Vec<NamedPartition>)>,
 }
 
@@ -110,56 +110,58 @@ pub struct HeartbeatRequest {
     pub group: GroupId,
     pub generation: i32,
     pub member: MemberId,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HeartbeatResponse {
-    /// REBALANCE_IN_PROGRESS requires the member to join again.
+    /// The error, if any. REBALANCE_IN_PROGRESS means that the member must rejoin.
     pub error: Option<ErrorCode>,
 }
 
-/// Removes members; since KIP-345 several at once, so that an operator can remove static ones.
+/// A request to remove members from a group. Since KIP-345, one request can list several members, which lets an operator remove
+/// static members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaveGroupRequest {
     pub group: GroupId,
-    /// A member without an id is identified by its `group.instance.id`.
+    /// The members to remove. An entry without a member id is identified by its `group.instance.id`.
     pub members: Vec<(MemberId, Option<InstanceId>)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaveGroupResponse {
-    /// An error of the whole request.
+    /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The error of each member, if any.
+    /// The error for each member, if any.
     pub members: Vec<(MemberId, Option<ErrorCode>)>,
 }
 
-/// Reports the member's subscription and partitions; the answer has its assignment (KIP-848). Fields that have not changed are
-/// `None`.
+/// A heartbeat that reports the member's subscription and owned partitions (KIP-848). The response carries the member's assignment.
+/// Fields that have not changed since the last heartbeat are `None`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupHeartbeatRequest {
     pub group: GroupId,
-    /// The id, which the member generates.
+    /// The member id, which the member generates itself.
     pub member: MemberId,
-    /// The member epoch; 0 joins the group, -1 leaves it, -2 leaves it temporarily (static members).
+    /// The member epoch. A value of 0 joins the group, -1 leaves the group, and -2 means that a static member is leaving
+    /// temporarily.
     pub epoch: i32,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
-    /// `client.rack`
+    /// The value of `client.rack`.
     pub rack: Option<String>,
-    /// `client.id`
+    /// The value of `client.id`.
     pub client: std::sync::Arc<String>,
-    /// The longest time in which the member gives up revoked partitions.
+    /// The maximum time that the member may take to revoke partitions.
     pub rebalance_timeout: Option<Duration>,
     /// The subscribed topics.
     pub topics: Option<Vec<String>>,
-    /// The subscribed pattern of topics; empty for none.
+    /// The subscribed topic pattern, or an empty string if there is no pattern.
     pub pattern: Option<String>,
-    /// The preferred assignor; also `None` without a preference.
+    /// The preferred assignor, or `None` if the preference is unchanged or the member has none.
     pub assignor: Option<String>,
-    /// The partitions that the member has.
+    /// The partitions that the member currently owns.
     pub owned: Option<Vec<TopicPartition>>,
 }
 
@@ -171,7 +173,7 @@ pub struct ConsumerGroupHeartbeatResponse {
     pub epoch: i32,
     /// The time until the next heartbeat.
     pub heartbeat_interval: Duration,
-    /// The partitions that the member should have; `None` if that has not changed.
+    /// The partitions assigned to the member, or `None` if the assignment has not changed.
     pub assignment: Option<Vec<TopicPartition>>,
 }
 
@@ -182,11 +184,11 @@ pub struct DescribeGroupsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeGroupsResponse {
-    /// For each requested group. Errors: GROUP_ID_NOT_FOUND, NOT_COORDINATOR.
+    /// The description of each requested group, or an error: GROUP_ID_NOT_FOUND or NOT_COORDINATOR.
     pub groups: Vec<(GroupId, Result<DescribedGroup, ErrorCode>)>,
 }
 
-/// Describes groups of the consumer protocol (KIP-848); for others the error is GROUP_ID_NOT_FOUND.
+/// A request to describe groups that use the consumer protocol (KIP-848). Any other group yields GROUP_ID_NOT_FOUND.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupDescribeRequest {
     pub groups: Vec<GroupId>,
@@ -194,55 +196,56 @@ pub struct ConsumerGroupDescribeRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerGroupDescribeResponse {
-    /// For each requested group.
+    /// The result for each requested group.
     pub groups: Vec<(GroupId, Result<DescribedGroup, ErrorCode>)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedGroup {
-    /// The protocol of the group.
+    /// The protocol that the group uses.
     pub kind: GroupKind,
     pub state: GroupState,
     /// The generation (classic protocol) or the group epoch.
     pub epoch: i32,
-    /// Empty if none was chosen yet.
+    /// The selected assignor, or an empty string if none has been selected yet.
     pub assignor: String,
-    /// In the order of their ids.
+    /// The members, sorted by member id.
     pub members: Vec<DescribedMember>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedMember {
     pub member: MemberId,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
-    /// `client.id`
+    /// The value of `client.id`.
     pub client: std::sync::Arc<String>,
-    /// The member epoch; in the classic protocol the generation.
+    /// The member epoch, or the generation in the classic protocol.
     pub epoch: i32,
     /// The subscribed topics.
     pub topics: Vec<String>,
-    /// What a classic member told the leader of its group; `None` in a rebalance, and in the consumer protocol.
+    /// The subscription that a classic member sent to the group leader. The value is `None` during a rebalance and in the consumer
+    /// protocol.
     pub subscription: Option<Subscription>,
-    /// The partitions that it has, as far as the coordinator knows.
+    /// The member's current assignment, according to the coordinator.
     pub assignment: Vec<NamedPartition>,
-    /// The partitions that it should have.
+    /// The member's target assignment.
     pub target: Vec<NamedPartition>,
 }
 
-/// Requests the groups that the receiver coordinates.
+/// A request for the groups that the receiving broker coordinates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListGroupsRequest;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListGroupsResponse {
-    /// COORDINATOR_LOAD_IN_PROGRESS while any of them is being loaded.
+    /// The error, which is COORDINATOR_LOAD_IN_PROGRESS while the broker is still loading any of its groups.
     pub error: Option<ErrorCode>,
-    /// In the order of their ids.
+    /// The groups, sorted by group id.
     pub groups: Vec<(GroupId, GroupKind, GroupState)>,
 }
 
-/// Deletes groups with their offsets.
+/// A request to delete groups and their committed offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteGroupsRequest {
     pub groups: Vec<GroupId>,
@@ -250,14 +253,14 @@ pub struct DeleteGroupsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteGroupsResponse {
-    /// Errors: NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND.
+    /// The error for each group, if any: NON_EMPTY_GROUP or GROUP_ID_NOT_FOUND.
     pub groups: Vec<(GroupId, Option<ErrorCode>)>,
 }
 
 macro_rules! describes_error {
     ($($type:ident: $error:expr),* $(,)?) => {
         $(impl $type {
-            /// The error that the trace reports: the first one.
+            /// Extracts the first error in the message, which the trace reports.
             const ERROR: fn(&Self) -> Option<ErrorCode> = $error;
 
             pub(super) fn describe(&self, facts: &mut MessageFacts) {
@@ -297,7 +300,7 @@ refused! {
     },
     JoinGroupRequest: |request, code| JoinGroupResponse {
         error: Some(code),
-        // No generation (`JoinGroupResponse.json`): a member must not send it back as a valid one.
+        // -1 means no generation (`JoinGroupResponse.json`), so the member cannot mistake it for a valid generation.
         generation: -1,
         protocol: None,
         leader: MemberId::default(),

@@ -1,4 +1,5 @@
-//! A group's offsets: OffsetCommit (API 8), OffsetFetch (9), OffsetDelete (47). What is stored is the *next* offset to read.
+//! Committed offset APIs: OffsetCommit (API 8), OffsetFetch (9) and OffsetDelete (47). A committed offset is the offset of the
+//! *next* record to read.
 
 use super::NamedPartition;
 use super::group::describes_error;
@@ -11,11 +12,11 @@ use crate::ids::{LeaderEpoch, Offset};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetCommitRequest {
     pub group: GroupId,
-    /// The generation or member epoch; -1 from a sender that is no member.
+    /// The generation or member epoch, or -1 if the sender is not a group member.
     pub epoch: i32,
-    /// Empty from a sender that is no member.
+    /// The member id, which is empty if the sender is not a group member.
     pub member: MemberId,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
     pub partitions: Vec<OffsetToCommit>,
 }
@@ -23,26 +24,26 @@ pub struct OffsetCommitRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetToCommit {
     pub partition: NamedPartition,
-    /// The next offset to read; [`NO_OFFSET`](Self::NO_OFFSET) for none.
+    /// The next offset to read, or [`NO_OFFSET`](Self::NO_OFFSET) to clear the committed offset.
     pub offset: Offset,
-    /// The epoch of the last record that was read (KIP-320).
+    /// The leader epoch of the last consumed record (KIP-320).
     pub leader_epoch: Option<LeaderEpoch>,
-    /// Text of the application, stored with the offset.
+    /// An application-defined string that is stored with the offset.
     pub metadata: String,
 }
 
 impl OffsetToCommit {
-    /// -1 as Kafka's clients send it: the partition has no committed offset any more.
+    /// The offset -1, which Kafka clients send to clear a partition's committed offset.
     pub const NO_OFFSET: Offset = Offset(u64::MAX);
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetCommitResponse {
-    /// The error of each partition, if any, in the order of the request.
+    /// The error for each partition, if any, in request order.
     pub partitions: Vec<(NamedPartition, Option<ErrorCode>)>,
 }
 
-/// A member at one point of its life: after the next rebalance it has another epoch.
+/// A member id and its current epoch. The epoch changes with each rebalance.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberEpoch {
     pub member: MemberId,
@@ -53,19 +54,19 @@ pub struct MemberEpoch {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetFetchRequest {
     pub group: GroupId,
-    /// The sender (KIP-848); `None` in the classic protocol.
+    /// The member that sent the request (KIP-848), or `None` in the classic protocol.
     pub member: Option<MemberEpoch>,
-    /// `None` requests all partitions.
+    /// The partitions to fetch offsets for, or `None` for all partitions.
     pub partitions: Option<Vec<NamedPartition>>,
-    /// Whether an offset that an open transaction may change is an error (KIP-447).
+    /// Whether to return an error for an offset that an open transaction may still change (KIP-447).
     pub require_stable: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetFetchResponse {
-    /// An error of the whole request.
+    /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The requested partitions, or all that have an offset.
+    /// The requested partitions, or all partitions with a committed offset if the request listed none.
     pub partitions: Vec<FetchedOffset>,
 }
 
@@ -73,15 +74,15 @@ pub struct OffsetFetchResponse {
 pub struct FetchedOffset {
     pub partition: NamedPartition,
     pub error: Option<ErrorCode>,
-    /// The next offset to read; `None` if none is stored.
+    /// The next offset to read, or `None` if no offset has been committed.
     pub offset: Option<Offset>,
-    /// The epoch of the last record that was read.
+    /// The leader epoch of the last consumed record.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// Text of the application.
+    /// The application-defined string that was stored with the offset.
     pub metadata: String,
 }
 
-/// Deletes committed offsets (KIP-496).
+/// A request to delete committed offsets (KIP-496).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetDeleteRequest {
     pub group: GroupId,
@@ -90,9 +91,9 @@ pub struct OffsetDeleteRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OffsetDeleteResponse {
-    /// An error of the whole request.
+    /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// GROUP_SUBSCRIBED_TO_TOPIC for a partition that a member still reads.
+    /// The error for each partition, which is GROUP_SUBSCRIBED_TO_TOPIC if a member is still subscribed to the topic.
     pub partitions: Vec<(NamedPartition, Option<ErrorCode>)>,
 }
 

@@ -1,4 +1,4 @@
-//! Metadata (API 3): topics, partitions and leaders, as far as the answering broker has applied the metadata log.
+//! Metadata (API 3), which returns topics, partitions and leaders from the responding broker's view of the metadata log.
 
 use super::refusal::refused;
 use crate::error::ErrorCode;
@@ -8,20 +8,20 @@ use crate::ids::{BrokerId, BrokerSet, LeaderEpoch, PartitionIndex, TopicId, Topi
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetadataRequest {
-    /// By name. If empty, only the brokers are returned.
+    /// The names of the requested topics. If the list is empty, the response contains only the brokers.
     pub topics: Vec<String>,
-    /// Return all other topics as well, for a subscription by pattern.
+    /// Whether to return all other topics too, as a pattern subscription requires.
     pub all: bool,
-    /// Whether an unknown topic may be created (`allow_auto_topic_creation`).
+    /// Whether the broker may create unknown topics (`allow_auto_topic_creation`).
     pub may_create: bool,
 }
 
-/// The metadata as far as the answering broker has applied it.
+/// The cluster metadata that the responding broker has applied so far.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetadataResponse {
     /// The brokers that are not fenced.
     pub brokers: BrokerSet,
-    /// In the order of the request, followed by all others if these were requested.
+    /// The requested topics in request order, followed by all other topics if the request set `all`.
     pub topics: Vec<MetadataTopic>,
 }
 
@@ -30,30 +30,31 @@ pub struct MetadataTopic {
     pub name: String,
     pub error: Option<ErrorCode>,
     pub id: TopicId,
-    /// In order.
+    /// The partitions, sorted by index.
     pub partitions: Vec<MetadataPartition>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MetadataPartition {
     pub partition: PartitionIndex,
-    /// LEADER_NOT_AVAILABLE if there is no leader.
+    /// The error, which is LEADER_NOT_AVAILABLE if the partition has no leader.
     pub error: Option<ErrorCode>,
     pub leader: Option<BrokerId>,
     pub leader_epoch: LeaderEpoch,
-    /// The preferred leader first.
+    /// The replicas, starting with the preferred leader.
     pub replicas: Vec<BrokerId>,
     pub isr: BrokerSet,
     /// The eligible leader replicas (KIP-966).
     ///
-    /// Kafka differs: this and the next field are in the answer to DescribeTopicPartitions (API 75), which is not modelled.
+    /// Kafka differs: Kafka returns `elr` and `last_known_elr` in the DescribeTopicPartitions response (API 75), which is not
+    /// modeled.
     pub elr: BrokerSet,
-    /// The last known leader, while no replica is in sync or eligible.
+    /// The last known leader, which is set while no replica is in sync or eligible.
     pub last_known_elr: BrokerSet,
 }
 
 impl MetadataRequest {
-    #[allow(clippy::unused_self, reason = "every payload describes itself; this one has nothing to say")]
+    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
     pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
 }
 

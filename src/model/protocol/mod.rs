@@ -1,7 +1,7 @@
-//! The requests and responses between processes, one file per family, with Kafka's names for their fields.
+//! The requests and responses that processes exchange. Each API family has its own file, and fields use Kafka's names.
 //!
-//! Kafka differs: messages are structs, not bytes; only record batches are in Kafka's own format. There is one version of each
-//! API, which has all fields that are modelled.
+//! Kafka differs: messages are structs rather than bytes, and only record batches use Kafka's binary format. Each API has a single
+//! version that contains all modeled fields.
 
 mod admin;
 mod broker;
@@ -75,51 +75,53 @@ pub use transaction::{
     TransactionalProducer, TxnOffsetCommitRequest, TxnOffsetCommitResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 
-/// The response of one API.
+/// The response type of a specific API.
 pub trait ResponseOf: Sized {
-    /// `None`: it is that of another one.
+    /// Extracts this API's response, or returns `None` if the response belongs to a different API.
     fn of(response: Response) -> Option<Self>;
 }
 
-// One row for each API, under the server that answers it: Kafka's number, the name, the word in scenarios, the words in events, the
-// request and its response. What a message consists of, and how a request is refused, stands in the file of its family. A server
-// finds its handlers by `dispatch!`, so that no other list has to be kept.
+// Each API has one row, grouped by the server role that handles it. A row lists Kafka's API key, the API name, the name used in
+// scenario files, the name used in events, and the request and response types. The file for each API family defines the message
+// fields and the error response. Servers route requests to their handlers with `dispatch!`, so there is no second list to maintain.
 macro_rules! apis {
     ($dollar:tt $($responder:ident {
         $($(#[doc = $doc:literal])* $number:literal $api:ident $word:literal $text:literal: $request:ty => $response:ident),* $(,)?
     })*) => {
-        /// Kafka's APIs that are modelled here, with Kafka's numbers.
+        /// The modeled Kafka APIs, numbered by Kafka's API keys.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u8)]
         pub enum ApiKey { $($($(#[doc = $doc])* $api = $number),*),* }
 
         tagged_enum!(ApiKey { $($($number $api $text),*),* });
 
-        /// The words for requests in scenarios: in pinned choices and in faults of messages.
+        /// The API names that scenario files use in pinned choices and message faults.
         pub const API_WORDS: &[&str] = &[$($($word),*),*];
 
-        /// The APIs by these words.
+        /// Maps each API name used in scenario files to its API key.
         pub const APIS_BY_WORD: &[(&str, ApiKey)] = &[$($(($word, ApiKey::$api)),*),*];
 
-        /// A request of any API.
+        /// A request for any API.
         #[derive(Clone, Debug, PartialEq)]
-        #[allow(missing_docs, reason = "named and documented by their payloads")]
+        #[allow(missing_docs, reason = "each variant is documented by its payload type")]
         pub enum Request { $($($api($request)),*),* }
 
-        /// A response of any API.
+        /// A response for any API.
         #[derive(Clone, Debug, PartialEq)]
-        #[allow(missing_docs, reason = "named and documented by their payloads")]
+        #[allow(missing_docs, reason = "each variant is documented by its payload type")]
         pub enum Response { $($($api($response)),*),* }
 
-        /// Passes a request on with its own type: `dispatch!(Controller: request => self.handle(request, reply_to, cx))`.
+        /// Calls a handler with the request's concrete type, as in
+        /// `dispatch!(Controller: request => self.handle(request, reply_to, cx))`.
         ///
-        /// Panics if another server answers such requests ([`Request::responder`](crate::protocol::Request::responder)).
+        /// Panics if the request belongs to a different server role (see
+        /// [`Request::responder`](crate::protocol::Request::responder)).
         #[macro_export]
         macro_rules! dispatch {
             $(($responder: $dollar request:ident => $dollar answer:expr) => {
                 match $dollar request {
                     $($crate::protocol::Request::$api($dollar request) => $dollar answer,)*
-                    other => panic!("{} does not answer API {}", stringify!($responder), other.api() as u8),
+                    other => panic!("{} does not handle API {}", stringify!($responder), other.api() as u8),
                 }
             };)*
         }
@@ -151,25 +153,25 @@ macro_rules! apis {
                 match self { $($(Self::$api(_) => ApiKey::$api),*),* }
             }
 
-            /// Who answers it. Controllers also answer Fetch, for the metadata log.
+            /// Returns the server role that handles this request. Controllers also handle Fetch requests for the metadata log.
             #[must_use]
             pub fn responder(&self) -> Responder {
                 match self { $($(Self::$api(_) => Responder::$responder),*),* }
             }
 
-            /// An answer of the API's own type that has this error and nothing else.
+            /// Returns a response of the matching API that contains only the given error.
             #[must_use]
             pub fn refused(&self, code: ErrorCode) -> Response {
                 match self { $($(Self::$api(request) => request.refused(code)),*),* }
             }
 
-            /// The longest time that the server may take to answer, if the request limits it.
+            /// Returns the maximum time that the server may take to respond, if the request specifies a timeout.
             #[must_use]
             pub fn timeout(&self) -> Option<Duration> {
                 match self { $($(Self::$api(request) => request.timeout()),*),* }
             }
 
-            /// The message as the trace reports it. The sender fills in purpose and correlation id.
+            /// Returns a summary of the request for the trace. The sender fills in the purpose and the correlation id.
             #[must_use]
             pub fn facts(&self) -> MessageFacts {
                 let mut facts = blank(self.api(), false);
@@ -193,7 +195,7 @@ macro_rules! apis {
                 match self { $($(Self::$api(_) => ApiKey::$api),*),* }
             }
 
-            /// The message as the trace reports it. The sender fills in purpose and correlation id.
+            /// Returns a summary of the response for the trace. The sender fills in the purpose and the correlation id.
             #[must_use]
             pub fn facts(&self) -> MessageFacts {
                 let mut facts = blank(self.api(), true);
@@ -204,39 +206,39 @@ macro_rules! apis {
     };
 }
 
-/// Who answers a request.
+/// The server role that handles a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Responder {
     /// Any broker, or the leader of the partition.
     Broker,
     /// The active controller, to which brokers forward the requests of clients (KIP-590).
     Controller,
-    /// The leader of the metadata quorum, or another of its members. Forwarded likewise.
+    /// The leader or another member of the metadata quorum. Brokers also forward client requests to the quorum.
     Quorum,
-    /// The leader of the group's partition of `__consumer_offsets`.
+    /// The leader of the `__consumer_offsets` partition that the group maps to.
     GroupCoordinator,
-    /// The leader of the id's partition of `__transaction_state`.
+    /// The leader of the `__transaction_state` partition that the transactional id maps to.
     TransactionCoordinator,
 }
 
 apis! { $
     Broker {
         0 Produce "produce" "produce": ProduceRequest => ProduceResponse,
-        /// As a consumer, a follower or an observer of the metadata log.
+        /// Fetches records for a consumer, a follower or an observer of the metadata log.
         1 Fetch "fetch" "fetch": FetchRequest => FetchResponse,
         2 ListOffsets "list-offsets" "list offsets": ListOffsetsRequest => ListOffsetsResponse,
-        /// The brokers, the topics and their leaders.
+        /// Returns the brokers, topics and partition leaders.
         3 Metadata "metadata" "metadata": MetadataRequest => MetadataResponse,
         21 DeleteRecords "delete-records" "delete records": DeleteRecordsRequest => DeleteRecordsResponse,
-        /// The end offset of a leader epoch.
+        /// Returns the end offset of a leader epoch.
         23 OffsetForLeaderEpoch "offset-for-leader-epoch" "end of epoch": OffsetForLeaderEpochRequest => OffsetForLeaderEpochResponse,
         32 DescribeConfigs "describe-configs" "describe configs": DescribeConfigsRequest => DescribeConfigsResponse,
         10 FindCoordinator "find-coordinator" "find coordinator": FindCoordinatorRequest => FindCoordinatorResponse,
-        /// The coordinator ends a transaction in the partitions that it wrote to.
+        /// Writes commit or abort markers to the partitions in a transaction.
         27 WriteTxnMarkers "write-txn-markers" "transaction markers": WriteTxnMarkersRequest => WriteTxnMarkersResponse,
-        /// Offsets that are committed with a transaction.
+        /// Commits consumer offsets as part of a transaction.
         28 TxnOffsetCommit "txn-offset-commit" "commit offsets with transaction": TxnOffsetCommitRequest => TxnOffsetCommitResponse,
-        /// The producers of a partition, with their open transactions (KIP-664).
+        /// Returns the producers of a partition and their open transactions (KIP-664).
         61 DescribeProducers "describe-producers" "describe producers": DescribeProducersRequest => DescribeProducersResponse,
         29 DescribeAcls "describe-acls" "describe ACLs": DescribeAclsRequest => DescribeAclsResponse,
     }
@@ -247,7 +249,7 @@ apis! { $
         43 ElectLeaders "elect-leaders" "elect leaders": ElectLeadersRequest => ElectLeadersResponse,
         44 IncrementalAlterConfigs "incremental-alter-configs" "alter configs": IncrementalAlterConfigsRequest => IncrementalAlterConfigsResponse,
         45 AlterPartitionReassignments "alter-partition-reassignments" "reassign partitions": AlterPartitionReassignmentsRequest => AlterPartitionReassignmentsResponse,
-        /// A partition's leader proposes an ISR.
+        /// Proposes a new ISR on behalf of a partition leader.
         56 AlterPartition "alter-partition" "alter partition": AlterPartitionRequest => AlterPartitionResponse,
         57 UpdateFeatures "update-features" "update features": UpdateFeaturesRequest => UpdateFeaturesResponse,
         62 BrokerRegistration "broker-registration" "registration": BrokerRegistrationRequest => BrokerRegistrationResponse,
@@ -256,11 +258,11 @@ apis! { $
         30 CreateAcls "create-acls" "create ACLs": CreateAclsRequest => CreateAclsResponse,
         31 DeleteAcls "delete-acls" "delete ACLs": DeleteAclsRequest => DeleteAclsResponse,
         51 AlterUserScramCredentials "alter-user-scram-credentials" "alter passwords": AlterUserScramCredentialsRequest => AlterUserScramCredentialsResponse,
-        /// What a broker forwards for a client that has a principal.
+        /// Wraps a client request that a broker forwards together with the client's principal.
         58 Envelope "envelope" "envelope": EnvelopeRequest => EnvelopeResponse,
     }
     Quorum {
-        /// Also pre-votes (KIP-996).
+        /// Requests a vote or a pre-vote (KIP-996).
         52 Vote "vote" "vote": VoteRequest => VoteResponse,
         /// A new quorum leader announces itself.
         53 BeginQuorumEpoch "begin-quorum-epoch" "begin quorum epoch": BeginQuorumEpochRequest => BeginQuorumEpochResponse,
@@ -270,7 +272,7 @@ apis! { $
         59 FetchSnapshot "fetch-snapshot" "fetch snapshot": FetchSnapshotRequest => FetchSnapshotResponse,
         80 AddRaftVoter "add-raft-voter" "add voter": AddRaftVoterRequest => AddRaftVoterResponse,
         81 RemoveRaftVoter "remove-raft-voter" "remove voter": RemoveRaftVoterRequest => RemoveRaftVoterResponse,
-        /// A voter announces its new incarnation.
+        /// Announces a voter's new incarnation.
         82 UpdateRaftVoter "update-raft-voter" "update voter": UpdateRaftVoterRequest => UpdateRaftVoterResponse,
     }
     GroupCoordinator {
@@ -278,7 +280,7 @@ apis! { $
         14 SyncGroup "sync-group" "sync group": SyncGroupRequest => SyncGroupResponse,
         12 Heartbeat "heartbeat" "group heartbeat": HeartbeatRequest => HeartbeatResponse,
         13 LeaveGroup "leave-group" "leave group": LeaveGroupRequest => LeaveGroupResponse,
-        /// A member reports its subscription and partitions, and learns its assignment (KIP-848).
+        /// Reports a member's subscription and owned partitions, and returns the member's assignment (KIP-848).
         68 ConsumerGroupHeartbeat "consumer-group-heartbeat" "consumer group heartbeat": Box<ConsumerGroupHeartbeatRequest> => ConsumerGroupHeartbeatResponse,
         8 OffsetCommit "offset-commit" "commit offsets": OffsetCommitRequest => OffsetCommitResponse,
         9 OffsetFetch "offset-fetch" "fetch offsets": OffsetFetchRequest => OffsetFetchResponse,
@@ -289,11 +291,11 @@ apis! { $
         42 DeleteGroups "delete-groups" "delete groups": DeleteGroupsRequest => DeleteGroupsResponse,
     }
     TransactionCoordinator {
-        /// A producer's id and epoch (KIP-98).
+        /// Returns a producer id and epoch (KIP-98).
         22 InitProducerId "init-producer-id" "producer id": InitProducerIdRequest => InitProducerIdResponse,
-        /// Partitions become part of a transaction, or are looked for in it (KIP-890).
+        /// Adds partitions to a transaction, or verifies that the transaction includes them (KIP-890).
         24 AddPartitionsToTxn "add-partitions-to-txn" "partitions of transaction": AddPartitionsToTxnRequest => AddPartitionsToTxnResponse,
-        /// A group's offsets become part of a transaction.
+        /// Adds a group's offsets to a transaction.
         25 AddOffsetsToTxn "add-offsets-to-txn" "offsets of transaction": AddOffsetsToTxnRequest => AddOffsetsToTxnResponse,
         /// Commits or aborts a transaction.
         26 EndTxn "end-txn" "end of transaction": EndTxnRequest => EndTxnResponse,
@@ -302,7 +304,7 @@ apis! { $
     }
 }
 
-// Boxed, because it is twice as large as any other request and rare: otherwise every message would be as large.
+// This request is rare and twice as large as any other, so it is boxed to keep the `Request` enum small.
 impl From<ConsumerGroupHeartbeatRequest> for Request {
     fn from(request: ConsumerGroupHeartbeatRequest) -> Self {
         Self::ConsumerGroupHeartbeat(Box::new(request))

@@ -1,12 +1,11 @@
-//! What a request names: its partitions and its group.
-//!
-//! Called by: faults that are limited to a topic or a group.
+//! Finds the partitions and the group that a request refers to, so that faults can be limited to one topic or group.
 
 use super::{NamedPartition, Request};
 use crate::ids::TopicPartition;
 
 impl Request {
-    /// Whether it names a partition that is meant. Some APIs name topics by their ids, others by their names.
+    /// Returns whether the request refers to a matching partition. Two predicates are needed because some APIs identify topics by
+    /// id and others by name.
     pub fn names_partition(
         &self,
         mut by_id: impl FnMut(TopicPartition) -> bool,
@@ -25,7 +24,7 @@ impl Request {
         }
     }
 
-    /// The group whose member sends it.
+    /// Returns the group that the request is sent on behalf of, if any.
     #[must_use]
     pub fn group(&self) -> Option<&str> {
         let group = match self {

@@ -15,7 +15,7 @@ pub struct ListOffsetsRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListOffsetsPartition {
     pub partition: TopicPartition,
-    /// The leader epoch that the sender knows, checked as in Fetch (KIP-320).
+    /// The sender's current leader epoch, which the leader validates as it does for Fetch (KIP-320).
     pub current_leader_epoch: Option<LeaderEpoch>,
     pub spec: OffsetSpec,
 }
@@ -27,17 +27,18 @@ pub enum OffsetSpec {
     Earliest,
     /// The high watermark, which is the end of the log for a consumer.
     Latest,
-    /// The last stable offset, which is the end of the log for a consumer with `read_committed`.
+    /// The last stable offset, which is the end of the log for a `read_committed` consumer.
     ///
-    /// Kafka differs: it requests the high watermark, with its isolation level in the request.
+    /// Kafka differs: a Kafka consumer requests the latest offset and includes its isolation level in the request.
     LastStable,
     /// The log end offset, which is the end of the log for a replica.
     ///
-    /// Kafka differs: both request the timestamp -1, and the leader distinguishes them by the replica id in the request.
+    /// Kafka differs: in Kafka, both consumers and replicas request timestamp -1, and the leader tells them apart by the replica id
+    /// in the request.
     LogEnd,
-    /// The offset of the first record whose timestamp is not earlier.
+    /// The offset of the first record whose timestamp is at or after the given time.
     Timestamp(Timestamp),
-    /// The same for a consumer with `read_committed`: only below the last stable offset.
+    /// A timestamp lookup for a `read_committed` consumer, which searches only below the last stable offset.
     StableTimestamp(Timestamp),
     /// The offset of the first record with the largest timestamp (KIP-734).
     MaxTimestamp,
@@ -45,7 +46,7 @@ pub enum OffsetSpec {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListOffsetsResponse {
-    /// In the order of the request.
+    /// The result for each partition, in request order.
     pub partitions: Vec<ListedOffset>,
 }
 
@@ -53,15 +54,15 @@ pub struct ListOffsetsResponse {
 pub struct ListedOffset {
     pub partition: TopicPartition,
     pub error: Option<ErrorCode>,
-    /// `None` if no record is as new as the timestamp.
+    /// The offset that was found, or `None` if all records are older than the requested timestamp.
     pub offset: Option<Offset>,
-    /// The timestamp of the record that was found by timestamp.
+    /// The timestamp of the matching record, for a lookup by timestamp.
     pub timestamp: Option<Timestamp>,
-    /// The epoch of that record, or of the end of the log.
+    /// The leader epoch of the matching record, or the epoch at the end of the log.
     pub leader_epoch: Option<LeaderEpoch>,
 }
 
-/// Requests the end offsets of leader epochs (KIP-101, KIP-279, KIP-320).
+/// A request for the end offsets of leader epochs (KIP-101, KIP-279, KIP-320).
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetForLeaderEpochRequest {
     pub partitions: Vec<OffsetForLeaderPartition>,
@@ -70,7 +71,7 @@ pub struct OffsetForLeaderEpochRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetForLeaderPartition {
     pub partition: TopicPartition,
-    /// The leader epoch that the sender knows, checked as in Fetch.
+    /// The sender's current leader epoch, which the leader validates as it does for Fetch.
     pub current_leader_epoch: Option<LeaderEpoch>,
     /// The epoch whose end offset is requested.
     pub leader_epoch: LeaderEpoch,
@@ -78,18 +79,18 @@ pub struct OffsetForLeaderPartition {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetForLeaderEpochResponse {
-    /// In the order of the request.
+    /// The result for each partition, in request order.
     pub partitions: Vec<EndOffset>,
 }
 
-/// The end offset of an epoch.
+/// The end offset of a leader epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndOffset {
     pub partition: TopicPartition,
     pub error: Option<ErrorCode>,
-    /// The largest epoch in the leader's log that is not larger than the requested one.
+    /// The largest epoch in the leader's log that is less than or equal to the requested epoch.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// The end (exclusive) of that epoch.
+    /// The exclusive end offset of the returned epoch.
     pub end_offset: Option<Offset>,
 }
 

@@ -1,7 +1,7 @@
-//! The requests of operators: DeleteTopics (API 20), DeleteRecords (21), DescribeConfigs (32), CreatePartitions (37),
-//! ElectLeaders (43), IncrementalAlterConfigs (44), AlterPartitionReassignments (45), UpdateFeatures (57); and
-//! AllocateProducerIds (67), which brokers send. All but DeleteRecords and DescribeConfigs are forwarded to the controller
-//! (KIP-590).
+//! Admin APIs: DeleteTopics (API 20), DeleteRecords (21), DescribeConfigs (32), CreatePartitions (37), ElectLeaders (43),
+//! IncrementalAlterConfigs (44), AlterPartitionReassignments (45) and UpdateFeatures (57). This module also defines
+//! AllocateProducerIds (67), which brokers send. Brokers forward all admin requests except DeleteRecords and DescribeConfigs to the
+//! controller (KIP-590).
 
 use super::refusal::refused;
 use crate::event::canonical::{record_fields, tagged_enum};
@@ -12,7 +12,7 @@ use crate::event::{GroupId, MessageFacts};
 use crate::ids::{BrokerEpoch, BrokerId, Offset, PartitionIndex, ProducerId};
 use crate::time::Duration;
 
-/// A partition with the name of its topic, as operators write it.
+/// A partition identified by topic name rather than topic id.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NamedPartition {
     pub topic: String,
@@ -25,47 +25,48 @@ impl fmt::Display for NamedPartition {
     }
 }
 
-/// The owner of a configuration.
+/// The resource that a configuration belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigResource {
-    /// By name.
+    /// A topic, identified by name.
     Topic(String),
     Broker(BrokerId),
-    /// All brokers (in Kafka the broker resource with an empty name).
+    /// All brokers, which Kafka represents as a broker resource with an empty name.
     Cluster,
-    /// A group, which need not exist yet (KIP-848).
+    /// A consumer group, which does not have to exist yet (KIP-848).
     Group(GroupId),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElectionType {
-    /// Elects the first replica of the assignment.
+    /// Elects the first replica in the assignment.
     Preferred,
-    /// Elects any active replica if none that is in sync can lead.
+    /// Elects any active replica if no in-sync replica is available.
     Unclean,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteTopicsRequest {
-    /// By name.
+    /// The names of the topics to delete.
     pub topics: Vec<String>,
-    /// How long the controller may take.
+    /// The maximum time to wait for the controller to complete the request.
     pub timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreatePartitionsRequest {
     pub topics: Vec<MorePartitions>,
-    /// How long the controller may take.
+    /// The maximum time to wait for the controller to complete the request.
     pub timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MorePartitions {
     pub topic: String,
-    /// The new total number of partitions, which has to exceed the present one.
+    /// The new partition count, which must be greater than the current count.
     pub count: u32,
-    /// The replicas of each new partition, the preferred leader first; if empty, the controller chooses them.
+    /// The replicas of each new partition, starting with the preferred leader. If the list is empty, the controller places the
+    /// replicas.
     pub assignment: Vec<Vec<BrokerId>>,
 }
 
@@ -77,9 +78,9 @@ pub struct IncrementalAlterConfigsRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigChange {
     pub resource: ConfigResource,
-    /// Kafka's key.
+    /// The name of the configuration key.
     pub key: String,
-    /// `None` removes the value, so that the next layer counts.
+    /// The new value, or `None` to remove the override and fall back to the next configuration source.
     pub value: Option<String>,
 }
 
@@ -90,32 +91,32 @@ pub struct DescribeConfigsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeConfigsResponse {
-    /// The effective values, by key.
+    /// The effective value of each key.
     pub result: Result<Vec<DescribedConfig>, ErrorCode>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribedConfig {
-    /// Kafka's key.
+    /// The name of the configuration key.
     pub key: String,
     /// The effective value.
     pub value: String,
-    /// The layer from which it comes.
+    /// The source of the effective value.
     pub source: ConfigSource,
 }
 
-/// The layers of configuration in order of precedence (KIP-226).
+/// The sources of configuration values, in order of precedence (KIP-226).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigSource {
-    /// The topic's own configuration.
+    /// A topic-level override.
     Topic,
-    /// The group's own configuration.
+    /// A group-level override.
     Group,
-    /// Set for one broker at run time.
+    /// A dynamic setting for one broker.
     DynamicBroker,
-    /// Set for all brokers at run time.
+    /// A dynamic default for all brokers.
     DynamicDefault,
-    /// The server's file.
+    /// A static setting from the server's configuration file.
     Static,
     /// Kafka's default.
     Default,
@@ -124,73 +125,72 @@ pub enum ConfigSource {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionReassignmentsRequest {
     pub partitions: Vec<Reassignment>,
-    /// How long the controller may take.
+    /// The maximum time to wait for the controller to complete the request.
     pub timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reassignment {
     pub partition: NamedPartition,
-    /// The new replicas, the preferred leader first; `None` cancels the reassignment in progress.
+    /// The new replicas, starting with the preferred leader. `None` cancels the reassignment in progress.
     pub replicas: Option<Vec<BrokerId>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ElectLeadersRequest {
     pub kind: ElectionType,
-    /// `None` requests an election for all partitions.
+    /// The partitions that need an election, or `None` for all partitions.
     pub partitions: Option<Vec<NamedPartition>>,
-    /// How long the controller may take.
+    /// The maximum time to wait for the controller to complete the request.
     pub timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateFeaturesRequest {
-    /// Features with their new levels.
+    /// The features to update, each with its new level.
     pub updates: Vec<(String, u16)>,
 }
 
-/// Advances the log start offset of partitions.
+/// A request to advance the log start offsets of partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteRecordsRequest {
-    /// Partitions with the first offset to keep; `None` is the high watermark.
+    /// The partitions, each with the first offset to keep. `None` deletes all records below the high watermark.
     pub partitions: Vec<(NamedPartition, Option<Offset>)>,
-    /// How long each leader may wait for its followers.
+    /// The maximum time that each leader waits for its followers.
     pub timeout: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteRecordsResponse {
-    /// The low watermark of each partition, in the order of the request.
+    /// The low watermark of each partition, in request order.
     pub partitions: Vec<(NamedPartition, Result<Offset, ErrorCode>)>,
 }
 
-/// Requests a block of producer ids for a broker (KIP-730).
+/// A broker's request for a block of producer ids (KIP-730).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AllocateProducerIdsRequest {
     pub broker: BrokerId,
-    /// The broker epoch of its registration.
+    /// The broker epoch of the sender's registration.
     pub broker_epoch: BrokerEpoch,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AllocateProducerIdsResponse {
-    /// The first id, and the number of ids.
+    /// The first producer id in the block and the size of the block.
     pub result: Result<(ProducerId, u32), ErrorCode>,
 }
 
-/// The result of each item of a request.
+/// The result for each item in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ItemsDone {
-    /// An error of the whole request.
+    /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// The items as operators write them (`orders`, `orders-0`, `min.insync.replicas`), in the order of the request, with their
-    /// errors.
+    /// The name and error of each item, in request order. Example names are `orders`, `orders-0` and `min.insync.replicas`.
     pub items: Vec<(String, Option<ErrorCode>)>,
 }
 
 impl ItemsDone {
-    /// This error and no items.
+    /// Creates a result with a top-level error and no items.
     #[must_use]
     pub fn refused(code: ErrorCode) -> Self {
         Self { error: Some(code), items: Vec::new() }
@@ -217,24 +217,24 @@ macro_rules! answers_by_item {
 }
 
 answers_by_item! {
-    /// The answer to DeleteTopics.
+    /// The response to a DeleteTopics request.
     DeleteTopicsResponse,
-    /// The answer to CreatePartitions.
+    /// The response to a CreatePartitions request.
     CreatePartitionsResponse,
-    /// The answer to IncrementalAlterConfigs.
+    /// The response to an IncrementalAlterConfigs request.
     IncrementalAlterConfigsResponse,
-    /// The answer to AlterPartitionReassignments.
+    /// The response to an AlterPartitionReassignments request.
     AlterPartitionReassignmentsResponse,
-    /// The answer to ElectLeaders.
+    /// The response to an ElectLeaders request.
     ElectLeadersResponse,
-    /// The answer to UpdateFeatures.
+    /// The response to an UpdateFeatures request.
     UpdateFeaturesResponse,
 }
 
 macro_rules! describe_nothing {
     ($($request:ident),* $(,)?) => {
         $(impl $request {
-            #[allow(clippy::unused_self, reason = "every payload describes itself; this one has nothing to say")]
+            #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
             pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
         })*
     };

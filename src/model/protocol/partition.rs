@@ -1,4 +1,4 @@
-//! AlterPartition (API 56): a leader proposes an ISR, the controller decides (KIP-497, KIP-841, KIP-903).
+//! AlterPartition (API 56), which a leader uses to propose an ISR change to the controller (KIP-497, KIP-841, KIP-903).
 
 use super::refusal::refused;
 use crate::error::ErrorCode;
@@ -8,9 +8,9 @@ use crate::ids::{BrokerEpoch, BrokerId, BrokerSet, LeaderEpoch, PartitionEpoch, 
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionRequest {
-    /// The leader that sends it.
+    /// The leader that sends the request.
     pub broker: BrokerId,
-    /// The broker epoch of its registration.
+    /// The broker epoch of the sender's registration.
     pub broker_epoch: BrokerEpoch,
     pub partitions: Vec<AlterPartitionItem>,
 }
@@ -18,7 +18,7 @@ pub struct AlterPartitionRequest {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionItem {
     pub partition: TopicPartition,
-    /// The epoch in which the sender leads the partition.
+    /// The sender's leader epoch for the partition.
     pub leader_epoch: LeaderEpoch,
     /// The partition epoch on which the proposal is based.
     pub partition_epoch: PartitionEpoch,
@@ -29,15 +29,15 @@ pub struct AlterPartitionItem {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IsrMember {
     pub broker: BrokerId,
-    /// The broker epoch under which it fetched (KIP-903); `None` is not checked.
+    /// The broker epoch in the replica's last fetch (KIP-903), or `None` to skip the epoch check.
     pub broker_epoch: Option<BrokerEpoch>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterPartitionResponse {
-    /// An error of the whole request.
+    /// The top-level error, if any.
     pub error: Option<ErrorCode>,
-    /// In the order of the request.
+    /// The result for each partition, in request order.
     pub partitions: Vec<AlteredPartition>,
 }
 

@@ -1,4 +1,4 @@
-//! Produce (API 0). The request has no leader epoch, so it cannot be fenced by one.
+//! Produce (API 0). A Produce request carries no leader epoch, so leader epoch fencing does not apply to it.
 
 use super::refusal::refused;
 use crate::event::canonical::{Field, put_flagged, record_fields, take_flagged};
@@ -13,28 +13,29 @@ use super::LeaderIdAndEpoch;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProduceRequest {
-    /// Of a transactional producer.
+    /// The transactional id, if the producer is transactional.
     pub transactional_id: Option<TransactionalId>,
-    /// The client adds partitions to its transaction by itself, as all did before KIP-890: the leader does not add them.
+    /// Whether the client adds partitions to its transaction itself, as all clients did before KIP-890. If so, the leader does not
+    /// add them.
     pub adds_own_partitions: bool,
-    /// What the leader waits for before it answers. With [`Acks::None`] there is no answer.
+    /// The acknowledgments that the leader waits for before responding. With [`Acks::None`], the leader sends no response.
     pub acks: Acks,
-    /// The longest time for which the leader may wait for the ISR (`request.timeout.ms`).
+    /// The maximum time that the leader waits for the in-sync replicas (`request.timeout.ms`).
     pub timeout: Duration,
-    /// At most one batch per partition.
+    /// The batches to append, with at most one batch per partition.
     pub partitions: Vec<ProducePartition>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducePartition {
     pub partition: TopicPartition,
-    /// A record batch v2. The leader sets its base offset and leader epoch.
+    /// A v2 record batch. The leader assigns the batch's base offset and leader epoch.
     pub batch: Bytes,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProduceResponse {
-    /// In the order of the request.
+    /// The result for each partition, in request order.
     pub partitions: Vec<ProducedPartition>,
 }
 
@@ -43,10 +44,10 @@ pub struct ProducedPartition {
     pub partition: TopicPartition,
     /// The offset of the batch's first record.
     pub result: Result<Offset, ErrorCode>,
-    /// The timestamp that the leader assigned, with LogAppendTime.
+    /// The timestamp that the leader assigned, if the topic uses LogAppendTime.
     pub log_append_time: Option<Timestamp>,
     pub log_start_offset: Offset,
-    /// With NOT_LEADER_OR_FOLLOWER: the leader, if known (KIP-951).
+    /// The current leader, if it is known and the error is NOT_LEADER_OR_FOLLOWER (KIP-951).
     pub current_leader: Option<LeaderIdAndEpoch>,
 }
 
@@ -66,7 +67,7 @@ impl ProduceResponse {
 }
 
 refused! {
-    // This answer and some others have no error of the whole request, so each item gets it.
+    // A Produce response has no top-level error field, so every partition gets the error.
     ProduceRequest(timeout): |request, code| {
         let refused = request.partitions.iter().map(|item| ProducedPartition {
             partition: item.partition,

@@ -1,4 +1,4 @@
-//! InitProducerId (API 22): the identity of an idempotent producer.
+//! InitProducerId (API 22), which assigns a producer id and epoch to an idempotent producer.
 
 use super::refusal::refused;
 use crate::error::ErrorCode;
@@ -7,15 +7,16 @@ use crate::event::{MessageFacts, TransactionalId};
 use crate::ids::ProducerIdentity;
 use crate::time::Duration;
 
-/// Requests a producer id or a new epoch.
+/// A request for a producer id or a new producer epoch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InitProducerIdRequest {
-    /// For a transactional producer, whose coordinator has to answer. Without it any broker can.
+    /// The transactional id, if any. The transaction coordinator must handle a request that has a transactional id, and any broker
+    /// can handle other requests.
     pub transactional_id: Option<TransactionalId>,
-    /// `transaction.timeout.ms`
+    /// The value of `transaction.timeout.ms`.
     pub timeout: Duration,
-    /// The identity of a producer that continues after an error (KIP-360). Without it the sender is a new instance, which fences
-    /// the earlier one.
+    /// The current id and epoch of a producer that is recovering from an error (KIP-360). `None` means that the sender is a new
+    /// instance, which fences the previous instance.
     pub present: Option<ProducerIdentity>,
 }
 
@@ -25,7 +26,7 @@ pub struct InitProducerIdResponse {
 }
 
 impl InitProducerIdRequest {
-    #[allow(clippy::unused_self, reason = "every request describes itself")]
+    #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
     pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
 }
 

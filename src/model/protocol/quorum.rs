@@ -1,5 +1,5 @@
-//! The quorum's own requests: Vote (API 52), BeginQuorumEpoch (53), EndQuorumEpoch (54), DescribeQuorum (55), FetchSnapshot
-//! (59), and those that change the voters (80 to 82). Source: KIP-595, KIP-630, KIP-642, KIP-853, KIP-996.
+//! Metadata quorum APIs: Vote (API 52), BeginQuorumEpoch (53), EndQuorumEpoch (54), DescribeQuorum (55), FetchSnapshot (59), and
+//! the voter change APIs (80 to 82). Source: KIP-595, KIP-630, KIP-642, KIP-853, KIP-996.
 
 use super::refusal::refused;
 use crate::event::canonical::record_fields;
@@ -10,10 +10,10 @@ use crate::event::MessageFacts;
 use crate::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 use crate::time::Timestamp;
 
-/// Requests a vote or a pre-vote.
+/// A request for a vote or a pre-vote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoteRequest {
-    /// The candidate's epoch, which a pre-vote does not raise.
+    /// The candidate's epoch. A pre-vote does not increment the epoch.
     pub epoch: LeaderEpoch,
     pub candidate: VoterKey,
     /// The voter to which the request is sent.
@@ -22,22 +22,23 @@ pub struct VoteRequest {
     pub last_epoch: Option<LeaderEpoch>,
     /// The candidate's log end offset.
     pub last_offset: Offset,
-    /// Asks whether the voter would grant its vote, without an effect on either (KIP-996).
+    /// Whether this is a pre-vote, which asks if the voter would grant its vote without changing the state of either node
+    /// (KIP-996).
     pub pre_vote: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoteResponse {
-    /// FENCED_LEADER_EPOCH, INVALID_VOTER_KEY or INCONSISTENT_VOTER_SET.
+    /// The error, if any: FENCED_LEADER_EPOCH, INVALID_VOTER_KEY or INCONSISTENT_VOTER_SET.
     pub error: Option<ErrorCode>,
     /// The voter's epoch.
     pub epoch: LeaderEpoch,
-    /// The leader of that epoch, if known.
+    /// The leader of the voter's epoch, if known.
     pub leader: Option<ProcessId>,
     pub granted: bool,
 }
 
-/// Sent by a new leader to each voter.
+/// A request that a newly elected leader sends to each voter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BeginQuorumEpochRequest {
     pub leader: ProcessId,
@@ -46,13 +47,13 @@ pub struct BeginQuorumEpochRequest {
     pub voter: VoterKey,
 }
 
-/// Sent by a leader that resigns to each voter.
+/// A request that a resigning leader sends to each voter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EndQuorumEpochRequest {
     pub leader: ProcessId,
-    /// The epoch that it has led.
+    /// The epoch that the leader is resigning from.
     pub epoch: LeaderEpoch,
-    /// The other voters, the one with the longest log first.
+    /// The other voters, starting with the voter that has the longest log.
     pub preferred_successors: Vec<ProcessId>,
 }
 
@@ -61,7 +62,7 @@ pub struct QuorumEpochResponse {
     pub error: Option<ErrorCode>,
     /// The voter's epoch.
     pub epoch: LeaderEpoch,
-    /// The leader of that epoch, if known.
+    /// The leader of the voter's epoch, if known.
     pub leader: Option<ProcessId>,
 }
 
@@ -80,30 +81,31 @@ pub struct EndQuorumEpochResponse(pub QuorumEpochResponse);
 /// Identifies a snapshot by its last record (KIP-630).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SnapshotId {
-    /// The end (exclusive) of the records in it.
+    /// The exclusive end offset of the snapshot.
     pub end: Offset,
-    /// The epoch of the last record in it.
+    /// The epoch of the last record in the snapshot.
     pub epoch: LeaderEpoch,
 }
 
-/// Requests a part of a snapshot.
+/// A request for a chunk of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FetchSnapshotRequest {
     pub snapshot: SnapshotId,
-    /// The first byte to return.
+    /// The position of the first byte to return.
     pub position: u64,
     pub max_bytes: u32,
-    /// The leader epoch that the sender knows, checked as in Fetch.
+    /// The sender's current leader epoch, which the leader validates as it does for Fetch.
     pub current_leader_epoch: LeaderEpoch,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FetchSnapshotResponse {
-    /// SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or UNKNOWN_LEADER_EPOCH.
+    /// The error, if any: SNAPSHOT_NOT_FOUND, POSITION_OUT_OF_RANGE, NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH or
+    /// UNKNOWN_LEADER_EPOCH.
     pub error: Option<ErrorCode>,
-    /// The epoch of the answering server.
+    /// The epoch of the responding server.
     pub epoch: LeaderEpoch,
-    /// The leader of that epoch, if known.
+    /// The leader of the responding server's epoch, if known.
     pub leader: Option<ProcessId>,
     pub snapshot: SnapshotId,
     /// The size of the whole snapshot in bytes.
@@ -116,16 +118,16 @@ pub struct FetchSnapshotResponse {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DescribeQuorumRequest {}
 
-/// The progress of a server in the metadata log, as far as the leader knows.
+/// The leader's view of a server's progress in replicating the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct QuorumReplica {
     pub replica: VoterKey,
-    /// Its log end offset.
+    /// The replica's log end offset.
     pub end: Offset,
     pub is_voter: bool,
-    /// When it last fetched, by the leader's wall clock.
+    /// The time of the replica's last fetch, according to the leader's wall clock.
     pub fetched_at: Option<Timestamp>,
-    /// Whether it had everything then.
+    /// Whether the replica was fully caught up at its last fetch.
     pub is_caught_up: bool,
 }
 
@@ -135,33 +137,33 @@ pub struct DescribeQuorumResponse {
     pub epoch: LeaderEpoch,
     pub leader: Option<ProcessId>,
     pub high_watermark: Offset,
-    /// The voters, then the observers.
+    /// The voters, followed by the observers.
     pub replicas: Vec<QuorumReplica>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddRaftVoterRequest {
-    /// Without a directory id, that under which it fetches is used.
+    /// The voter to add. If no directory id is given, the leader uses the directory id from the server's fetch requests.
     pub voter: VoterKey,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoveRaftVoterRequest {
-    /// Without a directory id, the voter is removed whatever its directory is.
+    /// The voter to remove. If no directory id is given, the leader matches the voter by node id only.
     pub voter: VoterKey,
 }
 
-/// Sent by a voter to report its directory id.
+/// A request that a voter sends to report its directory id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UpdateRaftVoterRequest {
     pub voter: VoterKey,
-    /// The leader epoch that the sender knows.
+    /// The sender's current leader epoch.
     pub current_leader_epoch: LeaderEpoch,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VoterChangeResponse {
-    /// DUPLICATE_VOTER, VOTER_NOT_FOUND, REQUEST_TIMED_OUT, UNSUPPORTED_VERSION or NOT_LEADER_OR_FOLLOWER.
+    /// The error, if any: DUPLICATE_VOTER, VOTER_NOT_FOUND, REQUEST_TIMED_OUT, UNSUPPORTED_VERSION or NOT_LEADER_OR_FOLLOWER.
     pub error: Option<ErrorCode>,
 }
 
@@ -177,7 +179,7 @@ pub struct UpdateRaftVoterResponse(pub VoterChangeResponse);
 macro_rules! describe_nothing {
     ($($request:ident),*) => {
         $(impl $request {
-            #[allow(clippy::unused_self, reason = "every payload describes itself; this one has nothing to say")]
+            #[allow(clippy::unused_self, reason = "every payload implements `describe`, but this payload has no fields to report")]
             pub(super) fn describe(&self, _facts: &mut MessageFacts) {}
         })*
     };

@@ -1,23 +1,24 @@
-//! The error of a whole request as an answer of its API: one field if the answer has one, else an error for each item.
-//!
-//! Called by: servers, for requests that they cannot serve, or that were not answered in time.
+//! Builds error responses for requests that a server cannot handle or that time out. The error goes in the response's top-level
+//! error field if there is one, and in every item otherwise.
 
 use super::Response;
 use crate::error::ErrorCode;
 use crate::time::Duration;
 
-/// A request that can be refused. Each says how in the file of its fields, with [`refused`].
+/// A request that can be rejected with an error response. Each request type implements this trait with the [`refused`] macro, in
+/// the file that defines the type.
 pub trait Refusable {
-    /// An answer that has this error and nothing else.
+    /// Returns a response that contains only the given error.
     fn refused(&self, code: ErrorCode) -> Response;
 
-    /// The longest time that the server may take to answer, if the request limits it.
+    /// Returns the maximum time that the server may take to respond, if the request specifies a timeout.
     fn timeout(&self) -> Option<Duration> {
         None
     }
 }
 
-/// `Request: |request, code| answer`, or `Request(field): …` if that field limits how long the server may take.
+/// Implements [`Refusable`] from entries of the form `Request: |request, code| response`. Write `Request(field): …` if `field`
+/// holds the request's timeout.
 macro_rules! refused {
     ($($request:ident $(($timeout:ident))?: |$this:pat_param, $code:ident| $answer:expr),* $(,)?) => {
         $(impl $crate::protocol::refusal::Refusable for $request {

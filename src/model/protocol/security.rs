@@ -1,5 +1,5 @@
-//! Rights and passwords: DescribeAcls (API 29), CreateAcls (30), DeleteAcls (31), AlterUserScramCredentials (51); and Envelope (58), in
-//! which a broker forwards a request together with its client (KIP-590).
+//! ACL and credential APIs: DescribeAcls (API 29), CreateAcls (30), DeleteAcls (31) and AlterUserScramCredentials (51). This module
+//! also defines Envelope (58), which a broker uses to forward a request together with the client's identity (KIP-590).
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ pub struct DescribeAclsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeAclsResponse {
-    /// As far as the answering broker has applied the metadata log.
+    /// The matching ACLs in the metadata that the responding broker has applied so far.
     pub result: Result<Vec<Acl>, ErrorCode>,
 }
 
@@ -39,7 +39,7 @@ pub struct DeleteAclsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeleteAclsResponse {
-    /// What each filter has deleted. To select nothing is no error.
+    /// The ACLs deleted by each filter. A filter that matches nothing is not an error.
     pub result: Result<Vec<Vec<Acl>>, ErrorCode>,
 }
 
@@ -48,17 +48,17 @@ pub struct AlterUserScramCredentialsRequest {
     pub changes: Vec<CredentialChange>,
 }
 
-/// Sets or deletes a password of a user.
+/// A change that sets or deletes a user's SCRAM credential.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CredentialChange {
     pub user: String,
     pub mechanism: ScramMechanism,
-    /// `None` deletes it.
+    /// The new credential, or `None` to delete the credential.
     pub credential: Option<Credential>,
 }
 
 impl CredentialChange {
-    /// The same change for all mechanisms.
+    /// Returns one change per SCRAM mechanism, all for the same user and password.
     #[must_use]
     pub fn all(user: &str, secret: Option<Secret>) -> Vec<Self> {
         let change = |mechanism| Self { user: user.to_owned(), mechanism, credential: secret.map(Credential::of) };
@@ -66,20 +66,20 @@ impl CredentialChange {
     }
 }
 
-/// An item for each change, named by its user.
+/// A response with one item per credential change, identified by user name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AlterUserScramCredentialsResponse(pub ItemsDone);
 
-/// The request of a client, which the controller is to judge by that client's rights and not by the broker's.
+/// A forwarded client request, which the controller authorizes against the client's principal rather than the broker's.
 ///
-/// Kafka differs: the answer comes in an envelope, too. Here it is that of the request inside.
+/// Kafka differs: Kafka also wraps the response in an envelope. The simulator returns the response to the inner request directly.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EnvelopeRequest {
     pub client: Arc<Identity>,
     pub request: Box<Request>,
 }
 
-/// Never sent, see [`EnvelopeRequest`].
+/// A placeholder response that is never sent. See [`EnvelopeRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EnvelopeResponse;
 
@@ -96,7 +96,7 @@ describes_error! {
 }
 
 impl EnvelopeRequest {
-    /// The trace shows what is inside.
+    /// Reports the inner request in the trace.
     pub(super) fn describe(&self, facts: &mut MessageFacts) {
         *facts = self.request.facts();
     }
@@ -135,7 +135,7 @@ impl Field for EnvelopeRequest {
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let client = Field::take(input)?;
-        // No envelope holds another one, so a damaged file cannot nest them without end.
+        // Reject nested envelopes, so that a corrupt file cannot cause unbounded recursion.
         if input.first() == Some(&(ApiKey::Envelope as u8)) {
             return Err(unknown("forwarded request", ApiKey::Envelope as u8));
         }

@@ -1,7 +1,7 @@
-//! Transactions: AddPartitionsToTxn (API 24), AddOffsetsToTxn (25), EndTxn (26), WriteTxnMarkers (27), TxnOffsetCommit (28),
-//! DescribeProducers (61), DescribeTransactions (65), ListTransactions (66).
+//! Transaction APIs: AddPartitionsToTxn (API 24), AddOffsetsToTxn (25), EndTxn (26), WriteTxnMarkers (27), TxnOffsetCommit (28),
+//! DescribeProducers (61), DescribeTransactions (65) and ListTransactions (66).
 //!
-//! Kafka differs: AddPartitionsToTxn has several transactions in one request there.
+//! Kafka differs: in Kafka, one AddPartitionsToTxn request can cover several transactions.
 
 use super::group::describes_error;
 use super::refusal::refused;
@@ -12,31 +12,34 @@ use crate::event::{GroupId, InstanceId, MemberId, MessageFacts, TransactionFacts
 use crate::ids::{Offset, ProducerIdentity, Sequence, TopicPartition};
 use crate::time::Timestamp;
 
-/// The producer of a transaction, as its requests name it.
+/// The transactional id, producer id and epoch that identify a producer in transaction requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransactionalProducer {
     pub id: TransactionalId,
     pub producer: ProducerIdentity,
 }
 
-/// Adds partitions to a producer's transaction, or looks whether they are in it.
+/// A request to add partitions to a producer's transaction, or to verify that the transaction includes them.
 ///
-/// Producers send it before KIP-890; since then the leaders of the partitions do, when they get the first batch.
+/// Before KIP-890, producers send this request. Since KIP-890, a partition leader sends the request when it receives the first
+/// batch of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitionsToTxnRequest {
     pub transaction: TransactionalProducer,
     pub partitions: Vec<TopicPartition>,
-    /// Adds nothing (KIP-890 part 1).
+    /// Whether the request only verifies the partitions instead of adding them (KIP-890 part 1).
     pub is_verification: bool,
 }
 
-/// Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, TRANSACTION_ABORTABLE; those of a coordinator.
+/// The result for each partition. Possible errors are INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS,
+/// TRANSACTION_ABORTABLE and the general coordinator errors.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddPartitionsToTxnResponse {
     pub partitions: Vec<(TopicPartition, Option<ErrorCode>)>,
 }
 
-/// Adds a group's partition of `__consumer_offsets` to a transaction. Not sent with `transactions = version-2`.
+/// A request to add a group's `__consumer_offsets` partition to a transaction. Producers do not send this request with
+/// `transactions = version-2`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AddOffsetsToTxnRequest {
     pub transaction: TransactionalProducer,
@@ -52,52 +55,54 @@ pub struct AddOffsetsToTxnResponse {
 pub struct EndTxnRequest {
     pub transaction: TransactionalProducer,
     pub is_commit: bool,
-    /// The producer goes on with its epoch, as all did before KIP-890: it does not read the new one in the answer.
+    /// Whether the producer keeps its current epoch and ignores the epoch in the response, as all producers did before KIP-890.
     pub keeps_epoch: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndTxnResponse {
-    /// The identity for the next transaction: with `transactions = version-2` each has an epoch of its own.
+    /// The producer id and epoch for the next transaction. With `transactions = version-2`, every transaction uses a new epoch.
     pub result: Result<ProducerIdentity, ErrorCode>,
 }
 
-/// Ends transactions in partitions that they wrote to. Sent by their coordinator, or by an operator for a hanging transaction.
+/// A request to write commit or abort markers to the partitions of one or more transactions. The transaction coordinator normally
+/// sends this request, but an operator can send it to abort a hanging transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteTxnMarkersRequest {
-    /// At least one.
+    /// The markers to write. The list is never empty.
     pub markers: Vec<TransactionMarker>,
 }
 
-/// Ends a producer's transaction in these partitions.
+/// A marker that ends a producer's transaction in the listed partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionMarker {
     pub producer: ProducerIdentity,
     pub is_commit: bool,
-    /// The leader epoch of the coordinator's partition, by which an older coordinator is fenced.
+    /// The leader epoch of the coordinator's partition, which is used to fence older coordinators.
     pub coordinator_epoch: i32,
-    /// The epoch is newer than that of the transaction's records (`transactions = version-2`).
+    /// Whether the marker's producer epoch is newer than the epoch of the transaction's records (`transactions = version-2`).
     pub is_epoch_newer: bool,
     pub partitions: Vec<TopicPartition>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct WriteTxnMarkersResponse {
-    /// The partitions of all markers, in the order of the request.
+    /// The result for each partition of each marker, in request order.
     pub partitions: Vec<(TopicPartition, Option<ErrorCode>)>,
 }
 
-/// Commits a group's offsets when the transaction commits.
+/// A request to commit a group's offsets as part of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TxnOffsetCommitRequest {
     pub transaction: TransactionalProducer,
     pub group: GroupId,
-    /// The generation or member epoch of the consumer (KIP-447); -1 without one.
+    /// The consumer's generation or member epoch (KIP-447), or -1 if there is no consumer.
     pub epoch: i32,
-    /// Empty without a consumer.
+    /// The consumer's member id, which is empty if there is no consumer.
     pub member: MemberId,
     pub instance: Option<InstanceId>,
-    /// As [`ProduceRequest::adds_own_partitions`](super::ProduceRequest::adds_own_partitions), for the partition of the group.
+    /// Like [`ProduceRequest::adds_own_partitions`](super::ProduceRequest::adds_own_partitions), but for the group's
+    /// `__consumer_offsets` partition.
     pub adds_own_partitions: bool,
     pub partitions: Vec<OffsetToCommit>,
 }
@@ -117,16 +122,16 @@ pub struct DescribeProducersResponse {
     pub partitions: Vec<(TopicPartition, Result<Vec<DescribedProducer>, ErrorCode>)>,
 }
 
-/// A producer of a partition, as its leader knows it.
+/// The state that a partition leader keeps for one producer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DescribedProducer {
     pub producer: ProducerIdentity,
-    /// The sequence of its last record; `None` after a marker.
+    /// The sequence number of the producer's last record, or `None` after a transaction marker.
     pub last_sequence: Option<Sequence>,
     pub last_timestamp: Timestamp,
-    /// The epoch of the coordinator that ended its last transaction; -1 if none did.
+    /// The epoch of the coordinator that ended the producer's last transaction, or -1 if no transaction has ended.
     pub coordinator_epoch: i32,
-    /// The first offset of its open transaction.
+    /// The first offset of the producer's open transaction, if any.
     pub open_since: Option<Offset>,
 }
 
@@ -137,11 +142,11 @@ pub struct DescribeTransactionsRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DescribeTransactionsResponse {
-    /// Errors: TRANSACTIONAL_ID_NOT_FOUND; those of a coordinator.
+    /// The result for each transactional id. Possible errors are TRANSACTIONAL_ID_NOT_FOUND and the general coordinator errors.
     pub transactions: Vec<(TransactionalId, Result<TransactionFacts, ErrorCode>)>,
 }
 
-/// Lists the transactions that a broker coordinates.
+/// A request for the transactions that the receiving broker coordinates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListTransactionsRequest;
 
@@ -164,7 +169,7 @@ describes_error! {
     ListTransactionsResponse: |response| response.error,
 }
 
-/// Requests and answers about partitions: the trace names the first one.
+/// Implements `describe` for messages that list partitions. The trace reports the first partition.
 macro_rules! describes_partitions {
     ($($type:ident: $partition:expr, $error:expr);* $(;)?) => {
         $(impl $type {
@@ -215,14 +220,14 @@ record_fields!(AddOffsetsToTxnRequest { transaction, group });
 record_fields!(EndTxnRequest { transaction, is_commit, keeps_epoch });
 
 impl WriteTxnMarkersRequest {
-    /// The partitions of all markers, in the order of the answer.
+    /// Returns the partitions of all markers, in the order that the response uses.
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> + '_ {
         self.markers.iter().flat_map(|marker| marker.partitions.iter().copied())
     }
 }
 
 impl WriteTxnMarkersResponse {
-    /// The results of each marker of its request.
+    /// Splits the partition results into one slice per marker in the request.
     pub fn by_marker<'a>(
         &'a self,
         markers: impl IntoIterator<Item = &'a TransactionMarker>,
@@ -236,7 +241,8 @@ impl WriteTxnMarkersResponse {
     }
 }
 
-/// Each marker says whether another one follows. So one marker alone has the form that the request had when it held no others.
+/// Each encoded marker has a flag that indicates whether another marker follows. A request with a single marker therefore has the
+/// same encoding as in older session files.
 impl Field for WriteTxnMarkersRequest {
     fn put(&self, out: &mut Vec<u8>) {
         for (index, marker) in self.markers.iter().enumerate() {
@@ -265,7 +271,7 @@ impl Field for WriteTxnMarkersRequest {
     }
 }
 
-/// The flag of a marker that another one follows.
+/// The flag that indicates that another marker follows.
 const ANOTHER_MARKER: u8 = 2;
 
 impl Field for TxnOffsetCommitRequest {
@@ -309,7 +315,7 @@ mod tests {
         bytes
     }
 
-    /// Session files of releases whose requests had one marker stay readable.
+    /// Session files from releases that allowed only one marker per request must remain readable.
     #[test]
     fn one_marker_has_the_form_of_a_request_without_others() {
         for is_epoch_newer in [false, true] {

@@ -1,6 +1,4 @@
-//! Decoding a whole batch: its header, and its records as slices of its bytes.
-//!
-//! Called by: consumers, followers and the metadata log, for the batches that they read.
+//! Decodes a complete batch into its header and records. The records are slices of the batch's bytes.
 
 use bytes::Bytes;
 
@@ -13,16 +11,16 @@ use crate::event::{BatchFacts, RecordFacts};
 use crate::ids::Offset;
 use crate::time::Timestamp;
 
-/// A record, whose key, value and headers are slices of its batch.
+/// A decoded record. The key, value and headers are slices of the batch's bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     pub offset: Offset,
-    /// The producer's time; with LogAppendTime the leader's.
+    /// The producer's timestamp, or the leader's timestamp if the batch uses LogAppendTime.
     pub timestamp: Timestamp,
     pub key: Option<Bytes>,
-    /// `None` is a tombstone.
+    /// The record value, or `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// In order; keys may repeat.
+    /// The record headers, in order. Header keys may repeat.
     pub headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
@@ -30,17 +28,17 @@ pub struct Record {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordBatch {
     pub header: BatchHeader,
-    /// In offset order.
+    /// The records, in offset order.
     pub records: Vec<Record>,
     /// The encoded batch.
     pub bytes: Bytes,
 }
 
 impl RecordBatch {
-    /// Decodes one whole batch without copying it.
+    /// Decodes one complete batch without copying it.
     ///
-    /// Errors: [`StorageError::Truncated`]; [`StorageError::Corrupt`] if the checksum is wrong, the size is not that of `bytes`, or the records
-    /// do not match the header.
+    /// Returns [`StorageError::Truncated`] if the batch is incomplete. Returns [`StorageError::Corrupt`] if the checksum is wrong,
+    /// the size does not match `bytes`, or the records do not match the header.
     pub fn decode(bytes: Bytes) -> Result<Self, StorageError> {
         let header = verify(&bytes)?;
         let unpacked = unpack(&header, &bytes)?;
@@ -56,7 +54,7 @@ impl RecordBatch {
         Ok(Self { header, records, bytes })
     }
 
-    /// The producer's time of each record. It stays in the bytes even if the leader assigned another (LogAppendTime).
+    /// Returns the producer's timestamp for each record. These timestamps remain in the encoded batch even with LogAppendTime.
     #[must_use]
     pub fn create_times(&self) -> Vec<Timestamp> {
         let mut times = Vec::with_capacity(self.records.len());
@@ -68,12 +66,12 @@ impl RecordBatch {
                     Ok(())
                 })
             });
-            assert_eq!(read, Ok(()), "these bytes were decoded before");
+            assert_eq!(read, Ok(()), "the batch was already decoded successfully");
         }
         times
     }
 
-    /// The batch as events report it. Before a leader has appended it, its epoch counts as 0.
+    /// Returns a summary of the batch for events. A batch that no leader has appended yet is reported with epoch 0.
     #[must_use]
     pub fn facts(&self) -> BatchFacts {
         let of_record = |record: &Record| RecordFacts {
@@ -87,9 +85,9 @@ impl RecordBatch {
     }
 }
 
-/// Decodes a verified batch only as far as events need it.
+/// Decodes only the parts of a verified batch that events need.
 ///
-/// Errors: as [`RecordBatch::decode`], except that the checksum is not checked.
+/// Returns the same errors as [`RecordBatch::decode`], but does not verify the checksum.
 pub fn facts_of(header: &BatchHeader, bytes: &Bytes) -> Result<BatchFacts, StorageError> {
     let unpacked = unpack(header, bytes)?;
     let mut records = Vec::with_capacity(likely_count(header, &unpacked));
@@ -106,14 +104,16 @@ pub fn facts_of(header: &BatchHeader, bytes: &Bytes) -> Result<BatchFacts, Stora
     Ok(with_records(header, records))
 }
 
-/// Decodes the header of one whole batch, and checks size and checksum. Errors: [`StorageError::Truncated`], [`StorageError::Corrupt`].
+/// Decodes the header of a complete batch and verifies the size and checksum. Fails with [`StorageError::Truncated`] or
+/// [`StorageError::Corrupt`].
 pub fn verify(bytes: &[u8]) -> Result<BatchHeader, StorageError> {
     let header = BatchHeader::parse(bytes)?;
     verify_body(&header, bytes)?;
     Ok(header)
 }
 
-/// Checks size and checksum of one whole batch against its header. Errors: [`StorageError::Truncated`], [`StorageError::Corrupt`].
+/// Verifies the size and checksum of a complete batch against its header. Fails with [`StorageError::Truncated`] or
+/// [`StorageError::Corrupt`].
 pub fn verify_body(header: &BatchHeader, bytes: &[u8]) -> Result<(), StorageError> {
     let size = u64::from(header.size);
     match u64::try_from(bytes.len()) {
@@ -124,7 +124,7 @@ pub fn verify_body(header: &BatchHeader, bytes: &[u8]) -> Result<(), StorageErro
     }
 }
 
-/// Splits bytes into whole batches, of which only the headers are decoded. Ends after the first error.
+/// Splits bytes into complete batches, decoding only the headers. The iterator ends after the first error.
 pub fn batches_of(bytes: Bytes) -> impl Iterator<Item = Result<Bytes, StorageError>> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
@@ -135,12 +135,12 @@ pub fn batches_of(bytes: Bytes) -> impl Iterator<Item = Result<Bytes, StorageErr
             let size = usize::try_from(header.size).map_err(|_| corrupt("larger than memory"))?;
             if size <= rest.len() { Ok(size) } else { Err(StorageError::Truncated("batch")) }
         });
-        // After an error it is unknown where the next batch begins.
+        // After an error, the start of the next batch is unknown.
         Some(size.map(|size| rest.split_to(size)).inspect_err(|_| rest.clear()))
     })
 }
 
-/// A batch with this header, as events report it.
+/// Builds the event summary of a batch from its header and records.
 pub fn with_records(header: &BatchHeader, records: Vec<RecordFacts>) -> BatchFacts {
     BatchFacts {
         base: header.base_offset,
@@ -153,7 +153,8 @@ pub fn with_records(header: &BatchHeader, records: Vec<RecordFacts>) -> BatchFac
     }
 }
 
-/// The capacity to reserve for records: the count in the header, but no more than fit into the bytes (7 bytes each at least).
+/// Returns the number of records to preallocate. The count in the header is capped at the number of records that fit in `bytes`,
+/// given a minimum record size of 7 bytes.
 fn likely_count(header: &BatchHeader, bytes: &[u8]) -> usize {
     usize::try_from(header.count).unwrap_or(usize::MAX).min(bytes.len() / 7)
 }

@@ -1,6 +1,7 @@
-//! Encoding batches: a builder for producers, to which records are appended one by one, and an encoder for given fields.
+//! Encodes record batches. Producers append records to a [`BatchBuilder`] one at a time, and [`encode`] writes a batch with
+//! explicit header fields.
 //!
-//! Invariant: a batch decodes to the records that were appended.
+//! Invariant: decoding a batch returns exactly the records that were appended.
 //!
 //! Source: `MemoryRecordsBuilder`.
 
@@ -13,13 +14,13 @@ use super::wire::{NewBody, put_record, size_of_record};
 use crate::ids::Offset;
 use crate::time::Timestamp;
 
-/// Record headers as applications pass them.
+/// Record headers in the form that applications supply.
 type Headers = [(String, Option<Bytes>)];
 
-/// An uncompressed batch that is being filled: base offset 0, no leader epoch, no producer id.
+/// A builder for an uncompressed batch with base offset 0, no leader epoch and no producer id.
 #[derive(Clone, Debug)]
 pub struct BatchBuilder {
-    /// Space for the header, followed by the records so far.
+    /// Space for the header, followed by the records appended so far.
     bytes: Vec<u8>,
     attributes: Attributes,
     base_timestamp: Timestamp,
@@ -28,13 +29,13 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    /// An empty batch; `first_timestamp` becomes its base timestamp.
+    /// Creates an empty batch whose base timestamp is `first_timestamp`.
     #[must_use]
     pub fn new(first_timestamp: Timestamp) -> Self {
         Self::with_attributes(first_timestamp, Attributes::of(false))
     }
 
-    /// A control batch ([`super::control`]).
+    /// Creates an empty control batch (see [`super::control`]).
     pub(super) fn control(timestamp: Timestamp) -> Self {
         Self::with_attributes(timestamp, Attributes::of(true))
     }
@@ -44,20 +45,20 @@ impl BatchBuilder {
         Self { bytes, attributes, base_timestamp: first_timestamp, max_timestamp: Timestamp::NONE, count: 0 }
     }
 
-    /// Adds a record. Its offset is the number of records before it.
+    /// Appends a record, whose offset is the number of records already in the batch.
     pub fn append(&mut self, timestamp: Timestamp, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) {
         put_record(self.body(timestamp, key, value), headers, &mut self.bytes);
         self.max_timestamp = self.max_timestamp.max(timestamp);
         self.count += 1;
     }
 
-    /// The size of the batch so far in bytes, with its header.
+    /// Returns the current size of the batch in bytes, including the header.
     #[must_use]
     pub fn estimated_size(&self) -> usize {
         self.bytes.len()
     }
 
-    /// The size in bytes that the batch would have with this record.
+    /// Returns the size in bytes that the batch would have after appending the given record.
     #[must_use]
     pub fn size_with(&self, timestamp: Timestamp, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usize {
         self.bytes.len() + size_of_record(self.body(timestamp, key, value), headers)
@@ -73,14 +74,14 @@ impl BatchBuilder {
         self.count == 0
     }
 
-    /// The finished batch.
+    /// Returns the encoded batch.
     ///
     /// # Panics
     ///
-    /// If it has no record.
+    /// Panics if the batch is empty.
     #[must_use]
     pub fn build(self) -> Bytes {
-        assert!(!self.is_empty(), "a batch is built to hold a record");
+        assert!(!self.is_empty(), "a batch must contain at least one record");
         let header = BatchHeader {
             base_offset: Offset::ZERO,
             size: size_in_bytes(&self.bytes),
@@ -99,21 +100,22 @@ impl BatchBuilder {
     }
 
     fn body<'a>(&self, timestamp: Timestamp, key: Option<&'a [u8]>, value: Option<&'a [u8]>) -> NewBody<'a> {
-        // An application may pass any timestamp. If the difference to the first does not fit, the nearest one that does is used.
+        // An application can supply any timestamp, so the delta saturates instead of overflowing.
         let timestamp_delta = timestamp.0.saturating_sub(self.base_timestamp.0);
         NewBody { timestamp_delta, offset_delta: self.count, key, value }
     }
 }
 
-/// Encodes a batch with these fields and records, compressed as its attributes say. Size and checksum are computed.
+/// Encodes a batch from a header and records, using the compression type in the header's attributes. The function computes the size
+/// and checksum.
 ///
-/// The records' offsets have to lie between the header's first and last. Their timestamps are the producer's: with LogAppendTime
-/// they are still in the bytes, although readers use the header's.
+/// The record offsets must be within the header's offset range. The record timestamps are the producer's timestamps, which are
+/// encoded even with LogAppendTime, although consumers then use the header's timestamp.
 #[must_use]
 pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
     let mut bytes = vec![0; HEADER_BYTES];
     for record in records {
-        let offset_delta = i32::try_from(record.offset.since(header.base_offset)).expect("a batch spans less than 2^31 offsets");
+        let offset_delta = i32::try_from(record.offset.since(header.base_offset)).expect("a batch spans fewer than 2^31 offsets");
         let body = NewBody {
             timestamp_delta: record.timestamp.0.saturating_sub(header.base_timestamp.0),
             offset_delta,
@@ -122,7 +124,7 @@ pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
         };
         put_record(body, &record.headers, &mut bytes);
     }
-    // Only the records are compressed: brokers read the header without decompressing anything.
+    // Only the records are compressed, so that brokers can read the header without decompressing the batch.
     let how = header.attributes.compression();
     if how != Compression::None {
         let packed = compress(how, bytes.get(HEADER_BYTES..).unwrap_or_default());
@@ -133,18 +135,18 @@ pub fn encode(header: &BatchHeader, records: &[Record]) -> Bytes {
     finish(&header, bytes)
 }
 
-/// Writes the header into the space at the front, and computes the checksum.
+/// Writes the header into the space reserved at the start of `bytes` and computes the checksum.
 pub(super) fn finish(header: &BatchHeader, mut bytes: Vec<u8>) -> Bytes {
     let mut head = Vec::with_capacity(HEADER_BYTES);
     header.put(&mut head);
-    assert_eq!(head.len(), HEADER_BYTES, "a header has 61 bytes");
-    assert!(header.size >= HEADER_SIZE, "a batch is no shorter than its header");
+    assert_eq!(head.len(), HEADER_BYTES, "a batch header is 61 bytes long");
+    assert!(header.size >= HEADER_SIZE, "a batch is at least as long as its header");
     overwrite(&mut bytes, 0, &head);
-    // Last, because the checksum covers most of the header.
+    // Compute the checksum last, because it covers most of the header.
     seal(&mut bytes);
     Bytes::from(bytes)
 }
 
 pub(super) fn size_in_bytes(bytes: &[u8]) -> u32 {
-    u32::try_from(bytes.len()).expect("a request is limited to 100 MB long before a batch reaches 2 GiB")
+    u32::try_from(bytes.len()).expect("the 100 MB request limit keeps batches far below 2 GiB")
 }

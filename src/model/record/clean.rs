@@ -1,19 +1,17 @@
-//! Compaction of one batch: removes some of its records. The others keep their offsets.
+//! Compacts a single batch by removing some of its records. The log cleaner decides which records to keep.
 //!
-//! Base offset, last offset, leader epoch, producer and sequence of the batch do not change, so that every offset keeps its record
-//! and the producer's next sequence number is still the expected one. A batch without records is removed, or kept as a header.
+//! Compaction preserves the batch's base offset, last offset, leader epoch, producer and sequence number. The remaining records
+//! therefore keep their offsets, and the producer's next expected sequence number does not change. A batch with no remaining
+//! records is either removed or kept as an empty header.
 //!
-//! At its first cleaning a batch with a tombstone gets a delete horizon (KIP-534): the time from which on its tombstones may be
-//! removed. It is stored in the place of the base timestamp, and the records' timestamps become relative to it.
+//! When a batch with a tombstone is first compacted, the batch gets a delete horizon (KIP-534), which is the time after which its
+//! tombstones may be removed. The horizon is stored in the base timestamp field, and record timestamps become relative to the
+//! horizon. A transaction marker gets its horizon from [`keep_until`] once none of the transaction's records remain.
 //!
-//! Invariant: a record that is kept does not change: offset, timestamp, key, value, headers. A batch that loses no record and gets
-//! no horizon keeps its bytes.
+//! Invariant: a retained record keeps its offset, timestamp, key, value and headers. A batch that loses no records and gets no new
+//! horizon is unchanged byte for byte.
 //!
 //! Source: `MemoryRecords.filterTo`, `DefaultRecordBatch.writeEmptyHeader`; KIP-98, KIP-534.
-//!
-//! Called by: the log's cleaner, which decides which records are kept.
-//!
-//! The marker of a transaction gets its horizon by [`keep_until`], when no record of the transaction is left.
 
 use bytes::Bytes;
 
@@ -26,32 +24,33 @@ use crate::time::Timestamp;
 
 pub use super::wire::RawRecord as SeenRecord;
 
-/// What happens to a batch, depending on how many of its records are kept.
+/// The policy that decides whether compaction retains a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BatchRule {
-    /// It is removed in any case.
+    /// The batch is always removed.
     Discard,
-    /// It is removed if no record is kept.
+    /// The batch is removed if none of its records are retained.
     DropEmptied,
-    /// It is kept as a header if no record is kept: it is the last batch of its producer, or of the cleaned range.
+    /// The batch's header is kept even if none of its records are retained. This rule applies to the last batch of a producer and
+    /// the last batch of the compacted range.
     KeepEmptied,
 }
 
-/// The result of cleaning a batch.
+/// The result of compacting a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CleanBatch {
-    /// `None` if it is removed.
+    /// The compacted batch, or `None` if the batch was removed.
     pub bytes: Option<Bytes>,
-    /// The number of its records.
+    /// The number of records retained.
     pub kept: u32,
-    /// The delete horizon, if this cleaning has set it.
+    /// The delete horizon, if this compaction set one.
     pub new_horizon: Option<Timestamp>,
 }
 
-/// Cleans a whole batch that was verified: keeps the records for which `keeps` returns true. `horizon` is the delete horizon that
-/// the batch gets if it keeps a tombstone and has none yet; `None` sets none.
+/// Compacts a complete, verified batch, retaining the records for which `keeps` returns true. If the batch retains a tombstone and
+/// has no delete horizon yet, it gets `horizon`. Pass `None` to set no horizon.
 ///
-/// Errors: [`StorageError::Corrupt`] or [`StorageError::Truncated`] if its records cannot be decoded.
+/// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
 pub fn clean(
     header: &BatchHeader,
     batch: &Bytes,
@@ -70,25 +69,25 @@ pub fn clean(
         }
         Ok(())
     })?;
-    let count = u32::try_from(kept.len()).expect("no more than there were");
+    let count = u32::try_from(kept.len()).expect("compaction never adds records");
     if count == 0 {
-        // The header keeps the producer's last sequence number, by which duplicates are detected, and the last offset of the range,
-        // so that readers do not look for missing offsets (`DefaultRecordBatch.writeEmptyHeader`).
+        // The empty header preserves the producer's last sequence number for duplicate detection. The header also preserves the
+        // last offset of the range, so that consumers can advance past the removed offsets (`DefaultRecordBatch.writeEmptyHeader`).
         let bytes = (rule == BatchRule::KeepEmptied).then(|| emptied(header));
         return Ok(CleanBatch { bytes, kept: 0, new_horizon: None });
     }
     let has_tombstone = kept.iter().any(|record| record.value.is_none());
-    // A horizon that is set stays: if each cleaning moved it, no tombstone would ever be removed (KIP-534).
+    // Never change an existing horizon. If every compaction advanced the horizon, tombstones would never be removed (KIP-534).
     let new_horizon = horizon.filter(|_| has_tombstone && !header.attributes.has_delete_horizon());
-    // The same bytes again: compressing them anew would cost time and change the checksum.
+    // Reuse the bytes of an unchanged batch, because recompressing would take time and change the checksum.
     let is_whole = count == header.count && new_horizon.is_none();
     let bytes = if is_whole { batch.clone() } else { rebuilt(header, &kept, new_horizon) };
     Ok(CleanBatch { bytes: Some(bytes), kept: count, new_horizon })
 }
 
-/// The whole batch with this delete horizon.
+/// Returns a copy of the complete batch with the given delete horizon.
 ///
-/// Errors: [`StorageError::Corrupt`] or [`StorageError::Truncated`] if its records cannot be decoded.
+/// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
 pub fn keep_until(header: &BatchHeader, batch: &Bytes, horizon: Timestamp) -> Result<Bytes, StorageError> {
     let unpacked = unpack(header, batch)?;
     let mut kept = Vec::new();
@@ -99,9 +98,9 @@ pub fn keep_until(header: &BatchHeader, batch: &Bytes, horizon: Timestamp) -> Re
     Ok(rebuilt(header, &kept, Some(horizon)))
 }
 
-/// The batch with only these of its records.
+/// Re-encodes the batch with only the records in `kept`.
 fn rebuilt(old: &BatchHeader, kept: &[RawRecord<'_>], new_horizon: Option<Timestamp>) -> Bytes {
-    // Without a horizon the timestamps become relative to the first record that is kept.
+    // If there is no horizon, timestamps are relative to the first retained record.
     let horizon = new_horizon.or_else(|| old.delete_horizon());
     let first = kept.first().map_or(Timestamp::NONE, |record| record.timestamp);
     let base_timestamp = horizon.unwrap_or(first);
@@ -110,7 +109,7 @@ fn rebuilt(old: &BatchHeader, kept: &[RawRecord<'_>], new_horizon: Option<Timest
         let offset_delta = record.offset.since(old.base_offset);
         let body = NewBody {
             timestamp_delta: record.timestamp.0.saturating_sub(base_timestamp.0),
-            offset_delta: i32::try_from(offset_delta).expect("it lies in its batch, which spans less than 2^31 offsets"),
+            offset_delta: i32::try_from(offset_delta).expect("a batch spans fewer than 2^31 offsets"),
             key: record.key,
             value: record.value,
         };
@@ -120,20 +119,20 @@ fn rebuilt(old: &BatchHeader, kept: &[RawRecord<'_>], new_horizon: Option<Timest
     let how = old.attributes.compression();
     let mut bytes = vec![0; HEADER_BYTES];
     bytes.extend_from_slice(&compress(how, &records));
-    // With LogAppendTime all records have the batch's timestamp, so this is that one.
+    // With LogAppendTime, every record has the batch's timestamp, so the maximum does not change.
     let youngest = kept.iter().map(|record| record.timestamp).max();
     let header = BatchHeader {
         size: size_in_bytes(&bytes),
         attributes: old.attributes.with_delete_horizon(horizon.is_some()),
         base_timestamp,
         max_timestamp: youngest.unwrap_or(old.max_timestamp),
-        count: u32::try_from(kept.len()).expect("no more than there were"),
+        count: u32::try_from(kept.len()).expect("compaction never adds records"),
         ..*old
     };
     finish(&header, bytes)
 }
 
-/// The header of the batch without records. Offsets, epoch, producer and sequence stay.
+/// Returns an empty batch with the same offsets, leader epoch, producer and sequence number.
 fn emptied(old: &BatchHeader) -> Bytes {
     let attributes: Attributes = old.attributes.with_compression(Compression::None).with_delete_horizon(false);
     let header = BatchHeader { size: HEADER_SIZE, attributes, base_timestamp: Timestamp::NONE, count: 0, ..*old };

@@ -1,19 +1,19 @@
-//! The codecs of compressed batches. All records of a batch are compressed together; its header is not.
+//! Compression codecs for record batches. All records in a batch are compressed together, and the header is not compressed. The log
+//! stores each batch exactly as the producer compressed it.
 //!
-//! | word | form |
+//! | codec | format |
 //! |---|---|
 //! | gzip | RFC 1952 |
-//! | snappy | xerial's framing: a header of 16 bytes, then blocks of 32 KB, each after its length; or none |
-//! | lz4 | LZ4 frames of independent blocks of 64 KB |
+//! | snappy | xerial framing (a 16-byte header followed by length-prefixed 32 KB blocks), or a single unframed block |
+//! | lz4 | LZ4 frames with independent 64 KB blocks |
 //! | zstd | RFC 8878 (KIP-110) |
 //!
-//! Invariant: decompression returns the compressed bytes, and never more than [`MOST_BYTES`].
+//! Invariant: decompression returns the original bytes, and its output never exceeds [`MOST_BYTES`].
 //!
-//! Source: Kafka's `Compression`, `SnappyOutputStream` of snappy-java, `Lz4BlockOutputStream`.
+//! Source: Kafka's `Compression`, snappy-java's `SnappyOutputStream`, `Lz4BlockOutputStream`.
 //!
-//! Called by: everything that reads the records of a batch. A log stores the batch as the producer compressed it.
-//!
-//! Kafka differs: its compressors produce other, equally valid bytes, and have configurable levels (KIP-390).
+//! Kafka differs: Kafka's compressors produce different but equally valid output, and have configurable compression levels
+//! (KIP-390).
 
 use std::borrow::Cow;
 use std::io::{Read, Write};
@@ -26,10 +26,11 @@ use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use super::header::{BatchHeader, Compression, HEADER_BYTES, corrupt};
 use crate::error::StorageError;
 
-/// The limit in bytes for the records of a batch after decompression: that of a whole request (`socket.request.max.bytes`).
+/// The maximum decompressed size of a batch's records, in bytes. The limit equals the maximum request size
+/// (`socket.request.max.bytes`).
 pub const MOST_BYTES: u64 = 104_857_600;
 
-/// The header of xerial's framing: magic, version, and the oldest version that can read it.
+/// The xerial framing header, which contains the magic bytes, the version and the minimum compatible version.
 const XERIAL_HEAD: [u8; 16] = *b"\x82SNAPPY\0\0\0\0\x01\0\0\0\x01";
 const XERIAL_BLOCK: usize = 32 * 1024;
 
@@ -42,14 +43,14 @@ pub fn compress(how: Compression, records: &[u8]) -> Vec<u8> {
         Compression::Lz4 => lz4(records),
         Compression::Zstd => Ok(compress_to_vec(records, CompressionLevel::Fastest)),
     };
-    packed.expect("memory takes whatever is written into it, and a batch is smaller than any codec's limit")
+    packed.expect("writing to memory cannot fail, and batches are smaller than every codec's size limit")
 }
 
-/// Errors: [`StorageError::Corrupt`] if the data is damaged, or exceeds [`MOST_BYTES`] after decompression.
+/// Decompresses a batch's records. Returns [`StorageError::Corrupt`] if the data is corrupt or expands to more than [`MOST_BYTES`].
 pub fn decompress(how: Compression, packed: &[u8]) -> Result<Vec<u8>, StorageError> {
     let unpacked = match how {
         Compression::None => Ok(packed.to_vec()),
-        // Several gzip members in a row are valid (RFC 1952).
+        // Concatenated gzip members are valid (RFC 1952).
         Compression::Gzip => read_all(flate2::read::MultiGzDecoder::new(packed)),
         Compression::Snappy => return unsnappy(packed),
         Compression::Lz4 => read_all(FrameDecoder::new(packed)),
@@ -58,13 +59,13 @@ pub fn decompress(how: Compression, packed: &[u8]) -> Result<Vec<u8>, StorageErr
     unpacked.map_err(|why| corrupt(&format!("{how:?}: {why}")))
 }
 
-/// The batch with its records decompressed. The header is unchanged, and still describes the compressed batch.
+/// Returns the batch with its records decompressed. The header is unchanged and still describes the compressed batch.
 ///
-/// Errors: as [`decompress`].
+/// Returns the same errors as [`decompress`].
 pub fn unpack<'a>(header: &BatchHeader, batch: &'a Bytes) -> Result<Cow<'a, Bytes>, StorageError> {
     let how = header.attributes.compression();
     if how == Compression::None || header.count == 0 {
-        return Ok(Cow::Borrowed(batch)); // a batch without records is never compressed (see `clean`)
+        return Ok(Cow::Borrowed(batch)); // an empty batch is never compressed (see `clean`)
     }
     let (head, packed) = batch.split_at_checked(HEADER_BYTES).ok_or(StorageError::Truncated("batch"))?;
     let records = decompress(how, packed)?;
@@ -99,7 +100,7 @@ fn snappy(records: &[u8]) -> std::io::Result<Vec<u8>> {
 }
 
 fn unsnappy(packed: &[u8]) -> Result<Vec<u8>, StorageError> {
-    // Data without xerial's framing is one block, which snappy-java's `SnappyInputStream` accepts as well.
+    // Treat data without xerial framing as a single block, as snappy-java's `SnappyInputStream` does.
     let Some(mut rest) = packed.strip_prefix(&XERIAL_HEAD) else {
         return unsnappy_block(packed, MOST_BYTES);
     };
@@ -117,7 +118,7 @@ fn unsnappy(packed: &[u8]) -> Result<Vec<u8>, StorageError> {
 
 fn unsnappy_block(block: &[u8], most: u64) -> Result<Vec<u8>, StorageError> {
     let declared = snap::raw::decompress_len(block).map_err(|why| corrupt(&format!("snappy: {why}")))?;
-    // Checked before decompression, which would reserve that much memory.
+    // Check the declared size first, because decompression would allocate that much memory.
     if declared as u64 > most {
         return Err(corrupt("snappy: too large"));
     }
@@ -132,7 +133,7 @@ fn unzstd(packed: &[u8]) -> std::io::Result<Vec<u8>> {
 
 fn read_all(mut unpacked: impl Read) -> std::io::Result<Vec<u8>> {
     let mut records = Vec::new();
-    // One byte more than allowed shows that the data is too large, without decompressing all of it.
+    // Read one byte past the limit to detect oversized data without decompressing all of it.
     unpacked.by_ref().take(MOST_BYTES + 1).read_to_end(&mut records)?;
     if records.len() as u64 > MOST_BYTES { Err(std::io::Error::other("too large")) } else { Ok(records) }
 }

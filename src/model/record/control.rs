@@ -1,13 +1,11 @@
-//! Control records: the markers at the end of a transaction, and the quorum's own records in the metadata log.
+//! Control records, which include transaction markers and the quorum's internal records in the metadata log.
 //!
-//! Applications do not receive them, but they have offsets like other records.
+//! Control records have offsets like other records, but consumers never return them to applications.
 //!
 //! Source: `ControlRecordType`, `EndTransactionMarker` (KIP-98), `LeaderChangeMessage` (KIP-595), `SnapshotHeaderRecord` and
 //! `SnapshotFooterRecord` (KIP-630), `VotersRecord` (KIP-853).
 //!
-//! Called by: `raft`; the log, for the markers of transactions.
-//!
-//! Not modelled: the KRaft version record; the endpoints of voters.
+//! The KRaft version record and voter endpoints are not modeled.
 
 use bytes::{Buf, Bytes};
 
@@ -22,35 +20,35 @@ use crate::time::Timestamp;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ControlRecord {
-    /// A transaction was aborted.
+    /// The marker of an aborted transaction.
     Abort {
-        /// The epoch of the transaction coordinator that wrote it.
+        /// The epoch of the transaction coordinator that wrote the marker.
         coordinator_epoch: i32,
     },
-    /// A transaction was committed.
+    /// The marker of a committed transaction.
     Commit {
-        /// The epoch of the transaction coordinator that wrote it.
+        /// The epoch of the transaction coordinator that wrote the marker.
         coordinator_epoch: i32,
     },
     /// The first record of a leader's epoch in the metadata log.
     LeaderChange {
         /// The leader's node id.
         leader: i32,
-        /// All voters.
+        /// The node ids of all voters.
         voters: Vec<i32>,
         /// The voters that voted for the leader.
         granting_voters: Vec<i32>,
     },
     /// The first record of a snapshot.
     SnapshotHeader {
-        /// The newest timestamp of the records that it replaces, in ms.
+        /// The latest timestamp among the records that the snapshot replaces, in milliseconds.
         last_contained_log_timestamp: i64,
     },
     /// The last record of a snapshot.
     SnapshotFooter,
-    /// The set of voters from this record on.
+    /// A new set of voters, which takes effect at this record.
     Voters {
-        /// All voters.
+        /// The complete list of voters.
         voters: Vec<ControlVoter>,
     },
 }
@@ -58,9 +56,10 @@ pub enum ControlRecord {
 /// A voter in [`ControlRecord::Voters`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ControlVoter {
-    /// The node id.
+    /// The voter's node id.
     pub id: i32,
-    /// The log directory id. Kafka's has 16 bytes, of which only the last four are used here; zero is `None`.
+    /// The voter's directory id. Kafka's ids are 16 bytes long, but the simulator uses only the last four bytes. `None` is encoded
+    /// as zero.
     pub directory: Option<u32>,
 }
 
@@ -72,7 +71,7 @@ const SNAPSHOT_FOOTER: i16 = 4;
 const VOTERS: i16 = 6;
 
 impl ControlRecord {
-    /// A control batch with this one record.
+    /// Returns a control batch that contains only this record.
     #[must_use]
     pub fn batch(&self, timestamp: Timestamp) -> Bytes {
         let mut builder = BatchBuilder::control(timestamp);
@@ -80,14 +79,14 @@ impl ControlRecord {
         builder.build()
     }
 
-    /// The batch with which a coordinator ends a producer's transaction.
+    /// Returns the marker batch that a coordinator writes to end a producer's transaction.
     #[must_use]
     pub fn marker(is_commit: bool, coordinator_epoch: i32, producer: ProducerIdentity, timestamp: Timestamp) -> Bytes {
         let end = if is_commit { Self::Commit { coordinator_epoch } } else { Self::Abort { coordinator_epoch } };
         stamp_transactional(&end.batch(timestamp), producer)
     }
 
-    /// The record's key: its version and type.
+    /// Encodes the record's key, which contains the version and the control record type.
     #[must_use]
     pub fn key(&self) -> Vec<u8> {
         let number = match self {
@@ -101,7 +100,7 @@ impl ControlRecord {
         [[0, 0], number.to_be_bytes()].concat()
     }
 
-    /// The record's value, in version 0 of its type.
+    /// Encodes the record's value using version 0 of its schema.
     #[must_use]
     pub fn value(&self) -> Vec<u8> {
         let mut out = vec![0, 0];
@@ -131,11 +130,12 @@ impl ControlRecord {
         out
     }
 
-    /// Errors: [`StorageError::Corrupt`] for a type that is not modelled; [`StorageError::Truncated`].
+    /// Decodes a control record. Returns [`StorageError::Corrupt`] if the type is not modeled, or [`StorageError::Truncated`] if
+    /// the record is incomplete.
     pub fn decode(record: &Record) -> Result<Self, StorageError> {
         let mut key = record.key.as_deref().unwrap_or_default();
         let mut value = record.value.as_deref().unwrap_or_default();
-        // An unknown version is read like version 0, as in `ControlRecordType.parseTypeId`.
+        // Unknown versions are parsed as version 0, as in `ControlRecordType.parseTypeId`.
         let _version = take_i16(&mut key)?;
         let number = take_i16(&mut key)?;
         let _version = take_i16(&mut value)?;
@@ -161,7 +161,7 @@ impl ControlRecord {
     }
 }
 
-/// A compact array: its length plus one, then each voter with no tagged fields.
+/// Appends the voters as a compact array: the length plus one, followed by each voter with no tagged fields.
 fn put_voters(voters: &[i32], out: &mut Vec<u8>) {
     put_count(voters.len(), out);
     for voter in voters {
@@ -171,10 +171,10 @@ fn put_voters(voters: &[i32], out: &mut Vec<u8>) {
 }
 
 fn put_count(count: usize, out: &mut Vec<u8>) {
-    put_unsigned(u64::try_from(count).expect("a quorum has few voters") + 1, out);
+    put_unsigned(u64::try_from(count).expect("the number of voters fits in a u64") + 1, out);
 }
 
-/// Node id, directory (16 bytes), no endpoints, the range of supported versions, no tagged fields.
+/// Appends a voter's node id, 16-byte directory id, empty endpoint list, supported version range and empty tagged fields.
 fn put_control_voter(voter: ControlVoter, out: &mut Vec<u8>) {
     out.extend_from_slice(&voter.id.to_be_bytes());
     out.extend_from_slice(&u128::from(voter.directory.unwrap_or(0)).to_be_bytes());
@@ -186,7 +186,7 @@ fn take_control_voter(input: &mut &[u8]) -> Result<ControlVoter, StorageError> {
     let id = take_i32(input)?;
     let directory = input.try_get_u128().map_err(|_| StorageError::Truncated("control record"))?;
     let directory = u32::try_from(directory).map_err(|_| corrupt("a directory id of another kind"))?;
-    // A compact array has its length plus one: 1 is an empty one (KIP-482).
+    // A compact array stores its length plus one, so 1 means an empty array (KIP-482).
     if take_unsigned(input)? != 1 {
         return Err(corrupt("a voter with endpoints"));
     }

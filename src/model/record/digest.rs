@@ -1,16 +1,16 @@
-//! A hash of a record's key and value. The checks compare it instead of the bytes.
+//! Hashes a record's key and value. Checks compare the hashes instead of the raw bytes.
 
 use xxhash_rust::xxh64::xxh64;
 
 use crate::ids::Digest;
 
-/// A hash of key and value. A null differs from an empty value, and `("ab", "c")` from `("a", "bc")`.
+/// Returns a hash of the key and value. The hash distinguishes null from empty, and `("ab", "c")` from `("a", "bc")`.
 #[must_use]
 pub fn digest(key: Option<&[u8]>, value: Option<&[u8]>) -> Digest {
     Digest(mix(mix(0, key), value))
 }
 
-/// Hashes one part on top of the hash so far. xxh64 includes the length of its input.
+/// Mixes one field into the running hash. The xxh64 algorithm includes the input length in the hash.
 fn mix(seed: u64, part: Option<&[u8]>) -> u64 {
     match part {
         Some(bytes) => xxh64(bytes, seed),

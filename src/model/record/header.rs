@@ -1,4 +1,4 @@
-//! The header of a batch, which has 61 bytes.
+//! The 61-byte header of a record batch.
 //!
 //! ```text
 //!  0 base offset (8) · 8 length of what follows (4) · 12 leader epoch (4) · 16 magic (1) · 17 CRC32C of what follows (4)
@@ -6,7 +6,7 @@
 //! 43 producer id (8) · 51 producer epoch (2) · 53 base sequence (4) · 57 number of records (4) · 61 records
 //! ```
 //!
-//! Base offset and leader epoch are before the checksum, so that the leader can set them without computing it again.
+//! The base offset and leader epoch come before the checksum, so the leader can set them without recomputing the checksum.
 //!
 //! Source: `DefaultRecordBatch`; KIP-98.
 
@@ -18,52 +18,52 @@ use crate::event::ProducerFacts;
 use crate::ids::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence};
 use crate::time::Timestamp;
 
-/// The size of a batch's header.
+/// The size of a batch header in bytes.
 pub const HEADER_BYTES: usize = 61;
 
-/// The position after which the length field counts bytes.
+/// The length field counts the bytes from this position to the end of the batch.
 const LENGTH_COUNTS_FROM: u32 = 12;
-/// [`HEADER_BYTES`] in the type of batch sizes.
+/// [`HEADER_BYTES`] as a `u32`, the type used for batch sizes.
 pub(super) const HEADER_SIZE: u32 = 61;
 /// The position of the checksum.
 pub(super) const CRC_AT: usize = 17;
-/// The checksum covers everything from this position on.
+/// The checksum covers all bytes from this position to the end of the batch.
 pub(super) const CRC_COVERS_FROM: usize = 21;
-/// The only batch format since Kafka 4.0.
+/// The magic byte of format v2, which is the only batch format since Kafka 4.0.
 const MAGIC: i8 = 2;
 
-/// The header of a batch. Fields that are -1 in the encoding are `None`.
+/// The header of a record batch. Optional fields that are encoded as -1 decode to `None`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchHeader {
     /// The offset of the batch's first record when it was appended. Compaction may have removed that record.
     pub base_offset: Offset,
-    /// The size of the whole batch in bytes, with its header.
+    /// The size of the batch in bytes, including the header.
     pub size: u32,
-    /// The epoch of the leader that appended it; `None` before that.
+    /// The epoch of the leader that appended the batch, or `None` if the batch has not been appended yet.
     pub leader_epoch: Option<LeaderEpoch>,
-    /// CRC32C of everything after it.
+    /// The CRC32C checksum of all bytes after this field.
     pub crc: u32,
     pub attributes: Attributes,
-    /// The last offset minus the base offset. Compaction does not change it.
+    /// The last offset minus the base offset. Compaction does not change this value.
     pub last_offset_delta: u32,
-    /// The timestamp to which those of the records are relative; with a delete horizon, that horizon.
+    /// The timestamp that record timestamps are relative to. If the batch has a delete horizon, this field holds the horizon.
     pub base_timestamp: Timestamp,
-    /// The largest timestamp; with LogAppendTime the timestamp of every record.
+    /// The largest timestamp in the batch. With LogAppendTime, every record has this timestamp.
     pub max_timestamp: Timestamp,
-    /// Set for idempotent producers, and in transaction markers.
+    /// The producer id, which is set for idempotent producers and in transaction markers.
     pub producer_id: Option<ProducerId>,
     pub producer_epoch: Option<ProducerEpoch>,
-    /// The sequence number of the first record; `None` in transaction markers.
+    /// The sequence number of the first record, or `None` in a transaction marker.
     pub base_sequence: Option<Sequence>,
     /// The number of records.
     pub count: u32,
 }
 
 impl BatchHeader {
-    /// Decodes the header at the front of `bytes`, which need not have the whole batch.
+    /// Decodes the header at the start of `bytes`, which does not need to contain the complete batch.
     ///
-    /// Errors: [`StorageError::Truncated`] below 61 bytes; [`StorageError::Corrupt`] for an impossible field (another magic, a negative length,
-    /// an offset that is too large).
+    /// Returns [`StorageError::Truncated`] if there are fewer than 61 bytes. Returns [`StorageError::Corrupt`] for an invalid
+    /// field, such as a wrong magic byte, a negative length or an offset that is too large.
     #[inline]
     pub fn parse(bytes: &[u8]) -> Result<Self, StorageError> {
         let mut input = bytes.get(..HEADER_BYTES).ok_or(StorageError::Truncated("batch header"))?;
@@ -84,11 +84,11 @@ impl BatchHeader {
         let base_sequence = natural_32(input.get_i32()).map(Sequence);
         let count = natural_32(input.get_i32()).ok_or_else(|| corrupt("negative number of records"))?;
 
-        let size = length + LENGTH_COUNTS_FROM; // a wire length has 31 bits
+        let size = length + LENGTH_COUNTS_FROM; // cannot overflow, because the encoded length has 31 bits
         if size < HEADER_SIZE {
             return Err(corrupt("a length that ends within the header"));
         }
-        // The offset after the batch has to fit as well, and Kafka's offsets are signed.
+        // The offset after the batch must also fit in Kafka's signed 64-bit offset type.
         if base_offset.checked_add(u64::from(last_offset_delta)).is_none_or(|last| last >= i64::MAX.cast_unsigned()) {
             return Err(corrupt("offsets beyond the last one there is"));
         }
@@ -108,31 +108,33 @@ impl BatchHeader {
         })
     }
 
-    /// The offset of its last record (inclusive).
+    /// Returns the offset of the batch's last record (inclusive).
     #[must_use]
     pub fn last_offset(&self) -> Offset {
         self.base_offset.plus(u64::from(self.last_offset_delta))
     }
 
-    /// The time from which on its tombstones may be removed, if it was set (KIP-534).
+    /// Returns the time after which the batch's tombstones may be removed, if a horizon has been set (KIP-534).
     #[must_use]
     pub fn delete_horizon(&self) -> Option<Timestamp> {
         self.attributes.has_delete_horizon().then_some(self.base_timestamp)
     }
 
-    /// The header without a delete horizon, so that the next cleaning sets a new one.
+    /// Returns the header with the delete horizon cleared, so that the next compaction sets a new horizon.
     #[must_use]
     pub fn without_delete_horizon(&self) -> Self {
         Self { attributes: self.attributes.with_delete_horizon(false), ..*self }
     }
 
-    /// The producer fields, if all three are set: the batch is from an idempotent producer.
+    /// Returns the producer id, epoch and base sequence if all three are set, which means that an idempotent producer wrote the
+    /// batch.
     #[must_use]
     pub fn producer(&self) -> Option<ProducerFacts> {
         Some(ProducerFacts { id: self.producer_id?, epoch: self.producer_epoch?, base_sequence: self.base_sequence? })
     }
 
-    /// Appends the 61 bytes with the checksum as it is: [`seal`] computes it when the records are there.
+    /// Appends the 61-byte header without updating the checksum. Call [`seal`] to compute the checksum after the records have been
+    /// written.
     pub(super) fn put(&self, out: &mut Vec<u8>) {
         let length = self.size.saturating_sub(LENGTH_COUNTS_FROM);
         let wire_64 = |number: Option<u64>| number.map_or(-1, u64::cast_signed);
@@ -153,24 +155,25 @@ impl BatchHeader {
     }
 }
 
-/// Computes the checksum of a whole batch, writes and returns it.
+/// Computes the checksum of a complete batch, stores it in the header and returns it.
 pub(super) fn seal(batch: &mut [u8]) -> u32 {
     let crc = checksum(batch);
     overwrite(batch, CRC_AT, &crc.to_be_bytes());
     crc
 }
 
-/// The CRC32C of the part of a whole batch that it covers.
+/// Computes the CRC32C of a complete batch, from the attributes field to the end.
 pub(super) fn checksum(batch: &[u8]) -> u32 {
     crc32c::crc32c(batch.get(CRC_COVERS_FROM..).unwrap_or_default())
 }
 
 /// Overwrites a field of the header.
 pub(super) fn overwrite(batch: &mut [u8], at: usize, field: &[u8]) {
-    batch.get_mut(at..at + field.len()).expect("every field lies within the 61 bytes that every batch has").copy_from_slice(field);
+    batch.get_mut(at..at + field.len()).expect("every header field is within the first 61 bytes of the batch").copy_from_slice(field);
 }
 
-/// The attributes of a batch: compression in bits 0-2, then timestamp type, transactional, control, delete horizon.
+/// The attribute bits of a batch. Bits 0-2 hold the compression type, followed by the flags for timestamp type, transactional,
+/// control and delete horizon.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attributes(u16);
 
@@ -222,7 +225,7 @@ impl Attributes {
         Self(if has_one { self.0 | Self::DELETE_HORIZON } else { self.0 & !Self::DELETE_HORIZON })
     }
 
-    /// The bits as encoded.
+    /// Returns the encoded attribute bits.
     #[must_use]
     pub fn bits(self) -> u16 {
         self.0
@@ -244,19 +247,19 @@ impl Attributes {
         if self.0 & Self::LOG_APPEND_TIME == 0 { TimestampType::CreateTime } else { TimestampType::LogAppendTime }
     }
 
-    /// Whether it belongs to a transaction (KIP-98).
+    /// Returns whether the batch is part of a transaction (KIP-98).
     #[must_use]
     pub fn is_transactional(self) -> bool {
         self.0 & Self::TRANSACTIONAL != 0
     }
 
-    /// Whether it has a control record, which applications do not receive ([`super::control`]).
+    /// Returns whether the batch contains a control record, which applications never receive (see [`super::control`]).
     #[must_use]
     pub fn is_control(self) -> bool {
         self.0 & Self::CONTROL != 0
     }
 
-    /// Whether the base timestamp is a delete horizon (KIP-534).
+    /// Returns whether the base timestamp field holds a delete horizon (KIP-534).
     #[must_use]
     pub fn has_delete_horizon(self) -> bool {
         self.0 & Self::DELETE_HORIZON != 0
@@ -269,7 +272,7 @@ pub enum Compression {
     Gzip,
     Snappy,
     Lz4,
-    /// Since KIP-110.
+    /// Zstandard compression, which was added by KIP-110.
     Zstd,
 }
 
@@ -284,7 +287,7 @@ fn natural_64(number: i64) -> Option<u64> {
 fn natural_32(number: i32) -> Option<u32> {
     u32::try_from(number).ok()
 }
-/// The base offset of a batch, without decoding the rest; `None` below 8 bytes.
+/// Returns the base offset of a batch without decoding the rest, or `None` if there are fewer than 8 bytes.
 #[must_use]
 pub fn base_offset_of(batch: &[u8]) -> Option<Offset> {
     let (first, _) = batch.split_first_chunk()?;

@@ -1,19 +1,18 @@
-//! Record batch format v2, byte for byte as in Kafka.
+//! Record batch format v2, which is byte-for-byte compatible with Kafka.
 //!
-//! A batch is a header of 61 bytes ([`BatchHeader`]) and its records, each with varint lengths, and with timestamp and offset
-//! relative to the header's ([`Record`]). The leader sets offset and epoch when it appends the batch. The checksum does not cover
-//! these two, so it stays the producer's from there to the consumer.
+//! A batch consists of a 61-byte header ([`BatchHeader`]) followed by records ([`Record`]). Each record uses varint lengths and
+//! stores its timestamp and offset as deltas from the header. The leader sets the base offset and leader epoch when it appends the
+//! batch. The checksum does not cover those two fields, so the producer's checksum remains valid all the way to the consumer.
 //!
-//! Invariant: decoding returns a value or a [`StorageError`](crate::error::StorageError) for any bytes, and never panics. Memory is reserved only
-//! for as many records as the bytes can hold, whatever count they claim.
+//! A compressed batch is stored and forwarded unchanged, and is decompressed only to read its records (see [`codec`]).
+//!
+//! Invariant: decoding never panics. For any input, the decoder returns either a value or a
+//! [`StorageError`](crate::error::StorageError). The decoder allocates memory only for as many records as fit in the input,
+//! regardless of the count in the header.
 //!
 //! Source: Kafka's `DefaultRecordBatch`, `DefaultRecord`, `MemoryRecordsBuilder`; KIP-98 (format v2), KIP-32 (timestamps).
 //!
-//! Called by: `client` (builds and reads batches), `log` (validates, completes and stores them), `raft` (control batches).
-//!
-//! A compressed batch is passed on as it is, and decompressed only to read its records ([`codec`]).
-//!
-//! Not modelled: formats v0 and v1.
+//! Formats v0 and v1 are not modeled.
 
 mod batch;
 mod builder;

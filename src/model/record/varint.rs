@@ -1,24 +1,25 @@
-//! Variable-length integers: seven bits per byte, the lowest first; the top bit is set if another byte follows.
+//! Variable-length integers. Each byte holds seven bits, starting with the least significant, and the top bit is set if another
+//! byte follows.
 //!
-//! Signed numbers are zigzag-encoded first (0, -1, 1, -2 … become 0, 1, 2, 3 …), so that small negative ones are short as well.
+//! Signed integers are zigzag-encoded first (0, -1, 1, -2 … become 0, 1, 2, 3 …), so that small negative values are also short.
 //!
-//! Invariant: decoding reads at most 10 bytes, and rejects numbers that do not fit the type.
+//! Invariant: decoding reads at most 10 bytes and rejects values that overflow the target type.
 //!
 //! Source: Kafka's `ByteUtils`; KIP-482 for the unsigned form.
 
 use crate::error::StorageError;
 
-/// Appends a signed 32-bit number.
+/// Appends a signed 32-bit integer.
 pub(super) fn put_varint(value: i32, out: &mut Vec<u8>) {
     put_varlong(i64::from(value), out);
 }
 
-/// Appends a signed 64-bit number. (A 32-bit number has the same encoding in both functions.)
+/// Appends a signed 64-bit integer. A value that fits in 32 bits has the same encoding as with [`put_varint`].
 pub(super) fn put_varlong(value: i64, out: &mut Vec<u8>) {
     put_unsigned(fold(value), out);
 }
 
-/// Appends an unsigned number.
+/// Appends an unsigned integer.
 pub(super) fn put_unsigned(mut value: u64, out: &mut Vec<u8>) {
     while value >= 0x80 {
         out.push(low_seven(value) | 0x80);
@@ -27,21 +28,21 @@ pub(super) fn put_unsigned(mut value: u64, out: &mut Vec<u8>) {
     out.push(low_seven(value));
 }
 
-/// Decodes a signed 32-bit number, and removes it from `input`. Errors: [`StorageError::Truncated`]; [`StorageError::Corrupt`] if it has more
-/// than 32 bits.
+/// Decodes a signed 32-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
+/// [`StorageError::Corrupt`] if the value exceeds 32 bits.
 pub(super) fn take_varint(input: &mut &[u8]) -> Result<i32, StorageError> {
     i32::try_from(take_varlong(input)?).map_err(|_| too_long())
 }
 
-/// Decodes a signed 64-bit number, and removes it from `input`. Errors: [`StorageError::Truncated`]; [`StorageError::Corrupt`] if it has more
-/// than 64 bits.
+/// Decodes a signed 64-bit integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
+/// [`StorageError::Corrupt`] if the value exceeds 64 bits.
 pub(super) fn take_varlong(input: &mut &[u8]) -> Result<i64, StorageError> {
     let folded = take_unsigned(input)?;
     Ok((folded >> 1).cast_signed() ^ -((folded & 1).cast_signed()))
 }
 
-/// Decodes an unsigned number, and removes it from `input`. Errors: [`StorageError::Truncated`]; [`StorageError::Corrupt`] if it has more than 64
-/// bits.
+/// Decodes an unsigned integer and advances `input`. Returns [`StorageError::Truncated`] if the input ends early, or
+/// [`StorageError::Corrupt`] if the value exceeds 64 bits.
 pub(super) fn take_unsigned(input: &mut &[u8]) -> Result<u64, StorageError> {
     let mut value = 0;
     for shift in (0..64).step_by(7) {
@@ -59,10 +60,10 @@ pub(super) fn take_unsigned(input: &mut &[u8]) -> Result<u64, StorageError> {
     Err(too_long())
 }
 
-/// The size in bytes of an encoded signed number.
+/// Returns the encoded size of a signed integer in bytes.
 pub(super) fn size_of_varlong(value: i64) -> usize {
     let bits = 64 - fold(value).leading_zeros();
-    usize::try_from(bits.div_ceil(7).max(1)).expect("at most 10")
+    usize::try_from(bits.div_ceil(7).max(1)).expect("a varint is at most 10 bytes long")
 }
 
 fn fold(value: i64) -> u64 {
@@ -70,7 +71,7 @@ fn fold(value: i64) -> u64 {
 }
 
 fn low_seven(value: u64) -> u8 {
-    u8::try_from(value & 0x7f).expect("seven bits fit a byte")
+    u8::try_from(value & 0x7f).expect("seven bits fit in a byte")
 }
 
 fn too_long() -> StorageError {

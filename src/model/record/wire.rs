@@ -1,10 +1,10 @@
-//! The encoding of one record within a batch.
+//! The encoding of a single record within a batch.
 //!
 //! ```text
 //! length · attributes (1, unused) · timestamp delta · offset delta · key · value · number of headers · headers
 //! ```
 //!
-//! Lengths and deltas are varints. Key, value and the value of a header begin with their length, which is -1 for null.
+//! Lengths and deltas are varints. The key, the value and each header value are prefixed with their length, which is -1 for null.
 //!
 //! Invariant: decoding neither copies nor allocates.
 //!
@@ -17,33 +17,33 @@ use crate::error::StorageError;
 use crate::ids::Offset;
 use crate::time::Timestamp;
 
-/// A record as slices of its batch.
+/// A decoded record that borrows from its batch.
 #[derive(Clone, Copy, Debug)]
 pub struct RawRecord<'a> {
     pub offset: Offset,
-    /// The producer's time; with LogAppendTime the batch's.
+    /// The producer's timestamp, or the batch's timestamp if the batch uses LogAppendTime.
     pub timestamp: Timestamp,
-    /// The producer's time, which stays in the bytes with LogAppendTime as well.
+    /// The producer's timestamp, which remains in the encoded record even with LogAppendTime.
     pub create_time: Timestamp,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
     pub header_count: u32,
-    /// In order; already checked.
+    /// The encoded headers, which have already been validated.
     headers: &'a [u8],
 }
 
 impl<'a> RawRecord<'a> {
-    /// In order; already checked.
+    /// Returns the record's headers in order. The headers were validated when the record was decoded.
     pub fn headers(self) -> impl Iterator<Item = (&'a [u8], Option<&'a [u8]>)> {
         let mut rest = self.headers;
         (0..self.header_count).map_while(move |_| take_header(&mut rest).ok())
     }
 }
 
-/// Decodes the records of an uncompressed batch with this header, in order.
+/// Decodes the records of an uncompressed batch and calls `visit` on each record in order.
 ///
-/// Errors: the first of `visit`; [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the bytes are not exactly `header.count` records
-/// with increasing offsets within the range of the header.
+/// Returns the first error from `visit`, if any. Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] unless the batch
+/// contains exactly `header.count` records with increasing offsets within the header's offset range.
 pub fn each_record<'a>(
     header: &BatchHeader,
     batch: &'a [u8],
@@ -54,7 +54,7 @@ pub fn each_record<'a>(
     for _ in 0..header.count {
         let record = take_record(header, &mut rest)?;
         let delta = record.offset.since(header.base_offset);
-        // Gaps are valid: compaction leaves them.
+        // Offset gaps are valid, because compaction creates them.
         if delta < next_delta {
             return Err(corrupt("offsets that do not rise"));
         }
@@ -86,7 +86,7 @@ fn take_record<'a>(header: &BatchHeader, input: &mut &'a [u8]) -> Result<RawReco
     }
     let create_time = header.base_timestamp.0.checked_add(timestamp_delta).map(Timestamp);
     let create_time = create_time.ok_or_else(|| corrupt("a timestamp past the end of time"))?;
-    // With LogAppendTime the leader sets one field of the header, and does not encode every record again (KIP-32).
+    // With LogAppendTime, the leader sets one header field instead of re-encoding every record (KIP-32).
     let timestamp = match header.attributes.timestamp_type() {
         TimestampType::LogAppendTime => header.max_timestamp,
         TimestampType::CreateTime => create_time,
@@ -100,7 +100,7 @@ fn take_header<'a>(input: &mut &'a [u8]) -> Result<(&'a [u8], Option<&'a [u8]>),
     Ok((key, take_sized(input)?))
 }
 
-/// Removes a length and that number of bytes from `input`. A negative length is null.
+/// Reads a length-prefixed byte string and advances `input`. A negative length means null.
 fn take_sized<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, StorageError> {
     let Ok(count) = usize::try_from(take_varint(input)?) else { return Ok(None) };
     let (head, tail) = input.split_at_checked(count).ok_or(StorageError::Truncated("record"))?;
@@ -108,18 +108,18 @@ fn take_sized<'a>(input: &mut &'a [u8]) -> Result<Option<&'a [u8]>, StorageError
     Ok(Some(head))
 }
 
-/// The fields of a record to encode, without its headers.
+/// The fields of a record to be encoded, excluding its headers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NewBody<'a> {
-    /// The timestamp minus the batch's base timestamp, in ms.
+    /// The record's timestamp minus the batch's base timestamp, in milliseconds.
     pub timestamp_delta: i64,
-    /// The offset minus the batch's base offset.
+    /// The record's offset minus the batch's base offset.
     pub offset_delta: i32,
     pub key: Option<&'a [u8]>,
     pub value: Option<&'a [u8]>,
 }
 
-/// Appends a record.
+/// Encodes a record and appends it to `out`.
 pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, headers: &[(K, Option<V>)], out: &mut Vec<u8>) {
     put_varint(wire_length(size_of_body(body, headers)), out);
     out.push(0);
@@ -134,7 +134,7 @@ pub(super) fn put_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, head
     }
 }
 
-/// The number of bytes that [`put_record`] appends.
+/// Returns the number of bytes that [`put_record`] would append.
 pub(super) fn size_of_record<K: AsRef<[u8]>, V: AsRef<[u8]>>(body: NewBody<'_>, headers: &[(K, Option<V>)]) -> usize {
     let size = size_of_body(body, headers);
     size_of_length(size) + size
@@ -171,5 +171,5 @@ fn size_of_length(length: usize) -> usize {
 }
 
 fn wire_length(length: usize) -> i32 {
-    i32::try_from(length).expect("a request is limited to 100 MB long before a length reaches 2 GiB")
+    i32::try_from(length).expect("the 100 MB request limit keeps lengths far below 2 GiB")
 }

@@ -1,4 +1,4 @@
-//! One ACL, and the filters by which operators list and delete them.
+//! ACL bindings, and the filters that operators use to list and delete them.
 //!
 //! Source: Kafka's `AclBinding`, `AclBindingFilter`, `ResourcePatternFilter`, `AclEntry.supportedOperations`.
 
@@ -6,9 +6,9 @@ use std::fmt;
 
 use crate::error::ErrorCode;
 
-/// As a literal name it stands for all resources of a kind, as a host for all hosts.
+/// The wildcard, which matches all resources of a type when used as a literal name, and all hosts when used as a host.
 pub const WILDCARD: &str = "*";
-/// The name of the one resource of the kind [`ResourceKind::Cluster`].
+/// The name of the single resource of type [`ResourceKind::Cluster`].
 pub const CLUSTER_NAME: &str = "kafka-cluster";
 
 macro_rules! numbered {
@@ -20,7 +20,7 @@ macro_rules! numbered {
         impl $name {
             pub const VALUES: &[Self] = &[$(Self::$variant),*];
 
-            /// Kafka's number.
+            /// Returns Kafka's numeric code for this value.
             #[must_use]
             pub fn number(self) -> u8 {
                 match self { $(Self::$variant => $number),* }
@@ -31,7 +31,7 @@ macro_rules! numbered {
                 Self::VALUES.iter().copied().find(|value| value.number() == number)
             }
 
-            /// The word in scenarios and events.
+            /// Returns the name used in scenario files and events.
             #[must_use]
             pub fn word(self) -> &'static str {
                 match self { $(Self::$variant => $word),* }
@@ -46,7 +46,7 @@ macro_rules! numbered {
 }
 
 numbered! {
-    /// What a client does to a resource (Kafka's `AclOperation`).
+    /// An operation that a client performs on a resource (Kafka's `AclOperation`).
     Operation {
         2 All "all",
         3 Read "read",
@@ -66,7 +66,7 @@ numbered! {
 }
 
 numbered! {
-    /// What an ACL is about (Kafka's `ResourceType`).
+    /// The type of resource that an ACL applies to (Kafka's `ResourceType`).
     ResourceKind {
         2 Topic "topic",
         3 Group "group",
@@ -78,7 +78,7 @@ numbered! {
 }
 
 impl ResourceKind {
-    /// The operations that have a meaning for it.
+    /// Returns the operations that are valid for this resource type.
     #[must_use]
     pub fn operations(self) -> &'static [Operation] {
         use Operation as Op;
@@ -102,7 +102,7 @@ impl ResourceKind {
         }
     }
 
-    /// The error for a client that lacks a right on such a resource.
+    /// Returns the error that a client gets if it is not authorized to access a resource of this type.
     #[must_use]
     pub fn refusal(self) -> ErrorCode {
         match self {
@@ -113,43 +113,44 @@ impl ResourceKind {
         }
     }
 
-    /// A resource of this kind in words: `topic orders`, `the cluster`.
+    /// Formats a resource of this type for display, such as `topic orders` or `the cluster`.
     #[must_use]
     pub fn named(self, name: &str) -> String {
         if self == Self::Cluster { "the cluster".to_owned() } else { format!("{} {name}", self.word()) }
     }
 }
 
-/// Allows or denies one operation on the resources with a name, to a principal that connects from a host.
+/// An ACL, which allows or denies one operation on the matching resources for a principal connecting from a given host.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Acl {
     pub kind: ResourceKind,
     pub name: String,
-    /// It is about all resources whose names begin with `name` (KIP-290).
+    /// Whether the ACL applies to all resources whose names start with `name` (KIP-290).
     pub is_prefixed: bool,
-    /// `User:*` is everybody.
+    /// The principal that the ACL applies to. `User:*` matches all users.
     pub principal: String,
     pub host: String,
     pub operation: Operation,
-    /// Else it denies.
+    /// Whether the ACL allows the operation (`true`) or denies it (`false`).
     pub allows: bool,
 }
 
 impl Acl {
-    /// Whether it is about this resource.
+    /// Returns whether the ACL applies to the given resource.
     #[must_use]
     pub fn covers(&self, kind: ResourceKind, name: &str) -> bool {
         self.kind == kind
             && if self.is_prefixed { name.starts_with(&self.name) } else { self.name == name || self.name == WILDCARD }
     }
 
-    /// Whether it is about this client.
+    /// Returns whether the ACL applies to the given client.
     #[must_use]
     pub fn concerns(&self, client: &super::Identity) -> bool {
         (self.principal == client.principal || self.principal == "User:*") && (self.host == client.host || self.host == WILDCARD)
     }
 
-    /// Whether it decides about this operation. Only an ACL that allows implies others: who may not read may still describe.
+    /// Returns whether the ACL applies to the given operation. Only allow ACLs imply other operations, so denying Read does not
+    /// deny Describe.
     #[must_use]
     pub fn decides(&self, operation: Operation) -> bool {
         use Operation as Op;
@@ -161,7 +162,7 @@ impl Acl {
     }
 }
 
-/// `allow User:shop to write topic orders`, `deny User:* to read group pack* from 10.0.0.7`.
+/// Formats the ACL as a phrase, such as `allow User:shop to write topic orders` or `deny User:* to read group pack* from 10.0.0.7`.
 impl fmt::Display for Acl {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verb = if self.allows { "allow" } else { "deny" };
@@ -172,19 +173,19 @@ impl fmt::Display for Acl {
     }
 }
 
-/// How the name of a filter is compared (Kafka's `PatternType`).
+/// The way that a filter matches resource names (Kafka's `PatternType`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum NameMatch {
-    /// ACLs with that very name, prefixed or not.
+    /// Matches both literal and prefixed ACLs that have exactly the given name.
     #[default]
     Any,
-    /// All ACLs that are about the resource of that name.
+    /// Matches all ACLs that apply to the resource with the given name.
     Covering,
     Literal,
     Prefixed,
 }
 
-/// Selects ACLs. What is `None` may be anything.
+/// A filter that selects ACLs. A field that is `None` matches any value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AclFilter {
     pub kind: Option<ResourceKind>,
@@ -197,7 +198,7 @@ pub struct AclFilter {
 }
 
 impl AclFilter {
-    /// Selects this ACL alone.
+    /// Creates a filter that matches only the given ACL.
     #[must_use]
     pub fn of(acl: Acl) -> Self {
         Self {

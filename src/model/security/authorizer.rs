@@ -1,11 +1,12 @@
-//! Whether a client may do something.
+//! Decides whether a client is authorized to perform an operation.
 //!
-//! 1. A super user may do everything.
-//! 2. An ACL that denies wins over all that allow, however exact they are.
-//! 3. Else one that allows is enough.
-//! 4. Else it is denied, unless `allow.everyone.if.no.acl.found` is set and the resource has no ACL at all, for whomever.
+//! 1. A super user is always authorized.
+//! 2. A matching deny ACL takes precedence over all allow ACLs, even more specific ones.
+//! 3. Otherwise, any matching allow ACL authorizes the operation.
+//! 4. If no ACL matches, the operation is denied, unless `allow.everyone.if.no.acl.found` is set and the resource has no ACLs for
+//!    any principal.
 //!
-//! Source: KIP-801; Kafka's `StandardAuthorizerData`. `tests/machines/authorizer` compares its decisions with these.
+//! Source: KIP-801; Kafka's `StandardAuthorizerData`. `tests/machines/authorizer` compares this module's decisions with Kafka's.
 
 use super::{Acl, CLUSTER_NAME, Identity, Operation, ResourceKind, WILDCARD};
 use crate::config::BrokerConfig;
@@ -14,20 +15,20 @@ use crate::sorted::SortedSet;
 /// The ACLs of a cluster.
 pub type Acls = SortedSet<Acl>;
 
-/// What a server's configuration says about a client.
+/// The authorization mode that a server's configuration assigns to a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access {
-    /// There is no authorizer, or it is a super user.
+    /// The client is not checked, because it is a super user or the server has no authorizer.
     Unchecked,
     ByAcls,
-    /// As well, and it may use the resources that have none.
+    /// The client is checked against the ACLs, but may access any resource that has no ACLs.
     ByAclsIfAny,
 }
 
 impl Access {
     #[must_use]
     pub fn of(config: &BrokerConfig, client: &Identity) -> Self {
-        // Semicolons, since the name in a certificate has commas.
+        // The separator is a semicolon, because distinguished names in certificates contain commas.
         let is_super = config.super_users.split(';').any(|user| user.trim() == client.principal);
         if is_super || !config.has_authorizer() {
             Self::Unchecked
@@ -46,7 +47,7 @@ impl BrokerConfig {
     }
 }
 
-/// What one client may do.
+/// The permissions of one client.
 #[derive(Clone, Copy, Debug)]
 pub struct Rights<'a> {
     pub client: &'a Identity,
@@ -83,10 +84,11 @@ impl<'a> Rights<'a> {
         self.may(operation, ResourceKind::Cluster, CLUSTER_NAME)
     }
 
-    /// Whether there is any name for which it may. Source: `Authorizer.authorizeByResourceType` (KIP-679).
+    /// Returns whether the client may perform the operation on at least one resource of the given type. Source:
+    /// `Authorizer.authorizeByResourceType` (KIP-679).
     #[must_use]
     pub fn may_on_some(&self, operation: Operation, kind: ResourceKind) -> bool {
-        // Kafka tries this very name, to find super users and resources without ACLs.
+        // Kafka probes this exact resource name to detect super users and resources without ACLs.
         if self.may(operation, kind, "hardcode") {
             return true;
         }
@@ -101,7 +103,7 @@ impl<'a> Rights<'a> {
         allowing.iter().any(|allow| !denying.iter().any(|deny| outweighs(deny, allow)))
     }
 
-    /// The ACL that denies it, if that is the reason.
+    /// Returns the deny ACL that blocks the operation, if there is one.
     #[must_use]
     pub fn denied_by(&self, operation: Operation, kind: ResourceKind, name: &str) -> Option<&'a Acl> {
         self.acls.iter().find(|acl| !acl.allows && acl.covers(kind, name) && acl.concerns(self.client) && acl.decides(operation))

@@ -1,7 +1,8 @@
-//! Who a client is, and what it may do: principals, ACLs, and the rules of Kafka's `StandardAuthorizer`.
+//! Authentication and authorization: principals, ACLs, and the rules of Kafka's `StandardAuthorizer`.
 //!
-//! Invariant: no password, and nothing that is derived from one, is part of the model. A [`Secret`] is the number of a password; a host
-//! with real clients keeps what the numbers stand for. So traces and sessions have none.
+//! Invariant: the model never contains a password or any value derived from a password. A [`Secret`] is only a number that
+//! identifies a password, and the server that accepts external clients keeps the mapping to real passwords. Traces and session
+//! files therefore contain no passwords.
 
 mod acl;
 mod authorizer;
@@ -11,19 +12,19 @@ pub use authorizer::{Access, Acls, Rights};
 
 use std::sync::Arc;
 
-/// The client of a connection, as ACLs name it.
+/// The principal and host of a connected client, which ACLs are matched against.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
-    /// Such as `User:alice`.
+    /// The client's principal, such as `User:alice`.
     pub principal: String,
-    /// The address that it connects from. A simulated client has its name for an address.
+    /// The address that the client connects from. A simulated client uses its name as its address.
     pub host: String,
 }
 
-/// The user of a client that does not say who it is.
+/// The user name of an unauthenticated client.
 pub const ANONYMOUS: &str = "ANONYMOUS";
 
-/// The principal of a user, in the form of ACLs.
+/// Returns the principal for a user name, in the format that ACLs use.
 #[must_use]
 pub fn principal_of(user: &str) -> String {
     format!("User:{user}")
@@ -35,27 +36,27 @@ impl Identity {
         Self { principal: principal_of(user), host: host.to_owned() }
     }
 
-    /// The principal without its type.
+    /// Returns the principal's name without the type prefix.
     #[must_use]
     pub fn user(&self) -> &str {
         self.principal.split_once(':').map_or(&self.principal, |(_, user)| user)
     }
 }
 
-/// Stands for a password: two are the same password if they have the same number.
+/// A number that identifies a password. Two secrets represent the same password if their numbers are equal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Secret(pub u32);
 
 impl Secret {
     /// A password that no user has.
     pub const WRONG: Self = Self(0);
-    /// The password that a user of a scenario begins with.
+    /// The initial password of a user defined in a scenario.
     pub const FIRST: Self = Self(1);
-    /// Those from here on are set by clients outside.
+    /// The start of the range reserved for passwords set by external clients.
     pub const FIRST_OUTSIDE: Self = Self(1 << 20);
 }
 
-/// The hash function of a stored password (KIP-84).
+/// The SCRAM mechanism, which determines the hash function for a stored password (KIP-84).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ScramMechanism {
     Sha256,
@@ -66,7 +67,7 @@ impl ScramMechanism {
     pub const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
 }
 
-/// What the cluster keeps of a password.
+/// The SCRAM credential that the cluster stores for a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Credential {
     pub secret: Secret,
@@ -74,26 +75,27 @@ pub struct Credential {
 }
 
 impl Credential {
-    /// With the fewest iterations that Kafka accepts, which is its default as well.
+    /// Creates a credential with 4,096 iterations, which is both Kafka's minimum and its default.
     #[must_use]
     pub fn of(secret: Secret) -> Self {
         Self { secret, iterations: 4_096 }
     }
 }
 
-/// How a client shows who it is.
+/// The method that a client uses to authenticate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Login {
     Anonymous,
-    /// The handshake of TLS has judged it already.
+    /// The client has already been authenticated by its certificate during the TLS handshake.
     Certificate,
     Password(ScramMechanism, Secret),
 }
 
-/// The client whose request a server handles.
+/// The client whose request a server is handling.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Peer {
     pub identity: Arc<Identity>,
-    /// With the first request of a connection, and with the first one after its session has ended (KIP-368).
+    /// The client's credentials, which accompany the first request on a connection and the first request after the session expires
+    /// (KIP-368).
     pub login: Option<Login>,
 }

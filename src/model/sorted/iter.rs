@@ -1,8 +1,8 @@
-//! Iterators over the chunks of a map.
+//! Iterators over the chunks of a sorted map.
 
 use std::{slice, vec};
 
-/// The entries of a map or of a range, from both ends.
+/// A double-ended iterator over the entries of a map or a key range.
 pub struct Iter<'a, K, V> {
     front: slice::Iter<'a, (K, V)>,
     between: slice::Iter<'a, Vec<(K, V)>>,
@@ -56,7 +56,7 @@ impl<K, V> DoubleEndedIterator for Iter<'_, K, V> {
     }
 }
 
-/// The entries of a map, with values that can be changed.
+/// An iterator over the entries of a map, with mutable references to the values.
 pub struct IterMut<'a, K, V> {
     front: slice::IterMut<'a, (K, V)>,
     more: slice::IterMut<'a, Vec<(K, V)>>,
@@ -81,7 +81,7 @@ impl<'a, K, V> Iterator for IterMut<'a, K, V> {
     }
 }
 
-/// The entries themselves.
+/// An owning iterator over the entries of a map.
 pub struct IntoIter<K, V> {
     front: vec::IntoIter<(K, V)>,
     more: vec::IntoIter<Vec<(K, V)>>,

@@ -1,6 +1,6 @@
-//! [`SortedMap`]: see [`super`].
+//! The implementation of [`SortedMap`]. See [`super`] for the design.
 
-#![allow(clippy::indexing_slicing, reason = "a `Place` of this map is within its chunks")]
+#![allow(clippy::indexing_slicing, reason = "a `ChunkIndex` created by this map is always in bounds")]
 
 use std::borrow::Borrow;
 use std::cmp::Ordering;
@@ -9,20 +9,20 @@ use std::ops::{Bound, Index, RangeBounds};
 
 use super::iter::{IntoIter, Iter, IterMut};
 
-/// Entries in one chunk at most. Small enough that moving half of them is cheap, large enough that a map of a million entries has
-/// some ten thousand chunks.
+/// The maximum number of entries in a chunk. The value is small enough that moving half a chunk is cheap, and large enough that a
+/// map with a million entries has only about ten thousand chunks.
 pub(super) const CHUNK: usize = 128;
 
-/// A map in the order of its keys.
+/// A map that is sorted by key.
 #[derive(Clone)]
 pub struct SortedMap<K, V> {
-    /// The lowest entries. Most maps are small and have no others.
+    /// The chunk with the smallest keys. Most maps are small enough to need only this chunk.
     first: Vec<(K, V)>,
-    /// All others, in order. No chunk is empty; if there is one, `first` is not empty either.
+    /// The remaining chunks, in key order. None of these chunks is empty, and if any exist, `first` is not empty either.
     more: Vec<Vec<(K, V)>>,
 }
 
-/// A chunk, and an index in it.
+/// The position of an entry, given as a chunk number and an index within that chunk.
 #[derive(Clone, Copy)]
 struct ChunkIndex {
     chunk: usize,
@@ -99,7 +99,7 @@ impl<K, V> SortedMap<K, V> {
         Some(self.take(ChunkIndex { chunk, index }))
     }
 
-    /// Keeps the entries for which `keep` returns true. It sees them in order.
+    /// Retains only the entries for which `keep` returns true, visiting them in key order.
     pub fn retain(&mut self, mut keep: impl FnMut(&K, &mut V) -> bool) {
         self.first.retain_mut(|(key, value)| keep(key, value));
         for chunk in &mut self.more {
@@ -129,7 +129,7 @@ impl<K, V> SortedMap<K, V> {
         }
     }
 
-    /// Removes the entry there, which must exist.
+    /// Removes and returns the entry at `at`, which must exist.
     fn take(&mut self, at: ChunkIndex) -> (K, V) {
         let chunk = self.chunk_mut(at.chunk);
         let entry = chunk.remove(at.index);
@@ -139,12 +139,12 @@ impl<K, V> SortedMap<K, V> {
         entry
     }
 
-    /// Inserts an entry there, where its key belongs.
+    /// Inserts an entry at `at`, which must be the correct position for its key.
     fn put(&mut self, mut at: ChunkIndex, entry: (K, V)) -> &mut V {
         let is_last = at.chunk == self.more.len();
         let chunk = self.chunk_mut(at.chunk);
         if chunk.len() == CHUNK {
-            // A map that is filled in order, as most are, leaves full chunks behind it.
+            // Most maps are filled in key order, so appending at the end starts a new chunk instead of splitting the full chunk.
             let half = if is_last && at.index == CHUNK { CHUNK } else { CHUNK / 2 };
             let upper = chunk.split_off(half);
             self.more.insert(at.chunk, upper);
@@ -159,7 +159,7 @@ impl<K, V> SortedMap<K, V> {
 }
 
 impl<K: Ord, V> SortedMap<K, V> {
-    /// The last chunk that does not begin behind the key.
+    /// Returns the index of the last chunk whose first key is not greater than `key`.
     fn chunk_of<Q: Ord + ?Sized>(&self, key: &Q) -> usize
     where
         K: Borrow<Q>,
@@ -167,7 +167,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.more.partition_point(|chunk| chunk.first().is_some_and(|(first, _)| first.borrow() <= key))
     }
 
-    /// Where the key is, or where it belongs.
+    /// Returns `Ok` with the position of the key, or `Err` with the position at which the key would be inserted.
     fn find<Q: Ord + ?Sized>(&self, key: &Q) -> Result<ChunkIndex, ChunkIndex>
     where
         K: Borrow<Q>,
@@ -184,7 +184,7 @@ impl<K: Ord, V> SortedMap<K, V> {
     where
         K: Borrow<Q>,
     {
-        // Without `find`, whose result has more parts than are needed here: most searches are these.
+        // Most searches go through `get`, so avoid `find`, which computes more than this method needs.
         let chunk = if self.more.is_empty() { self.first.as_slice() } else { self.chunk(self.chunk_of(key)) };
         let index = chunk.binary_search_by(|(other, _)| other.borrow().cmp(key)).ok()?;
         chunk.get(index).map(|(_, value)| value)
@@ -206,7 +206,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         self.find(key).is_ok()
     }
 
-    /// Returns the value that the key had.
+    /// Inserts an entry and returns the key's previous value, if any.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         match self.find(&key) {
             Ok(at) => Some(std::mem::replace(&mut self.chunk_mut(at.chunk)[at.index].1, value)),
@@ -230,7 +230,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         Entry { map: self, key, at }
     }
 
-    /// The entries in a range of keys. A range whose start lies behind its end is empty.
+    /// Returns the entries in a key range. The result is empty if the start of the range is greater than its end.
     pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> Iter<'_, K, V>
     where
         K: Borrow<Q>,
@@ -254,7 +254,7 @@ impl<K: Ord, V> SortedMap<K, V> {
         }
     }
 
-    /// Removes the entries from this key on, and returns them.
+    /// Removes and returns all entries whose keys are greater than or equal to `key`.
     pub fn split_off<Q: Ord + ?Sized>(&mut self, key: &Q) -> Self
     where
         K: Borrow<Q>,
@@ -269,13 +269,13 @@ impl<K: Ord, V> SortedMap<K, V> {
         off
     }
 
-    /// Moves all entries of another map into this one.
+    /// Moves all entries from `other` into this map.
     pub fn append(&mut self, other: &mut Self) {
         self.extend(std::mem::take(other));
     }
 }
 
-/// The place of a key, whether the map has it or not.
+/// A view of one key's slot in the map, which may be occupied or vacant.
 pub struct Entry<'a, K, V> {
     map: &'a mut SortedMap<K, V>,
     key: K,
@@ -301,7 +301,7 @@ impl<'a, K, V> Entry<'a, K, V> {
         self.or_insert_with(V::default)
     }
 
-    /// Changes the value if the map has the key.
+    /// Modifies the value if the key is present.
     #[must_use]
     pub fn and_modify(self, change: impl FnOnce(&mut V)) -> Self {
         if let Ok(at) = self.at {
@@ -323,7 +323,7 @@ impl<K: fmt::Debug, V: fmt::Debug> fmt::Debug for SortedMap<K, V> {
     }
 }
 
-// The chunks of equal maps can differ, so that the entries are compared.
+// Compare entries rather than chunks, because equal maps can have different chunk boundaries.
 impl<K: PartialEq, V: PartialEq> PartialEq for SortedMap<K, V> {
     fn eq(&self, other: &Self) -> bool {
         self.len() == other.len() && self.iter().eq(other.iter())
@@ -358,7 +358,7 @@ impl<K: Borrow<Q> + Ord, V, Q: Ord + ?Sized> Index<&Q> for SortedMap<K, V> {
     type Output = V;
 
     fn index(&self, key: &Q) -> &V {
-        self.get(key).expect("the map has the key")
+        self.get(key).expect("no entry found for key")
     }
 }
 

@@ -1,9 +1,11 @@
-//! A map and a set in the order of their keys, as in `std::collections`, with a tenth of its code for each type of key and value.
+//! A sorted map and set that work like `BTreeMap` and `BTreeSet`, but generate one tenth as much code per key and value type.
 //!
-//! The state of brokers, checks and the simulated world is in some 200 different maps. For each of them the compiler makes its own
-//! copy of the map's functions, and with `BTreeMap` these copies were half of all code in this project and half of its build time.
+//! Brokers, checks and the simulator keep their state in about 200 different map types, and the compiler monomorphizes the map's
+//! methods for each type. With `BTreeMap`, those copies would account for half of the project's generated code and half of its
+//! build time.
 //!
-//! Entries are in sorted chunks of at most [`map::CHUNK`]: a lookup is a binary search, an insertion moves a part of one chunk.
+//! Entries are stored in sorted chunks of at most [`map::CHUNK`] entries. A lookup is a binary search, and an insertion shifts part
+//! of one chunk.
 
 mod iter;
 mod map;

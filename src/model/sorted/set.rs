@@ -1,4 +1,4 @@
-//! [`SortedSet`]: see [`super`].
+//! The implementation of [`SortedSet`]. See [`super`] for the design.
 
 use std::borrow::Borrow;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::ops::RangeBounds;
 
 use super::map::SortedMap;
 
-/// A set in the order of its values.
+/// A set that is sorted by value.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SortedSet<T> {
     map: SortedMap<T, ()>,
@@ -50,7 +50,7 @@ impl<T> SortedSet<T> {
         self.map.pop_first().map(|(value, ())| value)
     }
 
-    /// Keeps the values for which `keep` returns true.
+    /// Retains only the values for which `keep` returns true.
     pub fn retain(&mut self, mut keep: impl FnMut(&T) -> bool) {
         self.map.retain(|value, ()| keep(value));
     }
@@ -65,12 +65,12 @@ impl<T: Ord> SortedSet<T> {
         self.map.contains_key(value)
     }
 
-    /// Returns whether the value is new.
+    /// Inserts a value and returns whether the value was newly added.
     pub fn insert(&mut self, value: T) -> bool {
         self.map.insert(value, ()).is_none()
     }
 
-    /// Returns whether the set had the value.
+    /// Removes a value and returns whether the value was present.
     pub fn remove<Q: Ord + ?Sized>(&mut self, value: &Q) -> bool
     where
         T: Borrow<Q>,
@@ -78,7 +78,7 @@ impl<T: Ord> SortedSet<T> {
         self.map.remove(value).is_some()
     }
 
-    /// The values in a range. A range whose start lies behind its end is empty.
+    /// Returns the values in a range. The result is empty if the start of the range is greater than its end.
     pub fn range<Q: Ord + ?Sized>(&self, range: impl RangeBounds<Q>) -> impl DoubleEndedIterator<Item = &T> + Clone
     where
         T: Borrow<Q>,
@@ -86,7 +86,7 @@ impl<T: Ord> SortedSet<T> {
         self.map.range(range).map(|(value, ())| value)
     }
 
-    /// Removes the values from this one on, and returns them.
+    /// Removes and returns all values that are greater than or equal to `value`.
     pub fn split_off<Q: Ord + ?Sized>(&mut self, value: &Q) -> Self
     where
         T: Borrow<Q>,
@@ -94,7 +94,7 @@ impl<T: Ord> SortedSet<T> {
         Self { map: self.map.split_off(value) }
     }
 
-    /// Moves all values of another set into this one.
+    /// Moves all values from `other` into this set.
     pub fn append(&mut self, other: &mut Self) {
         self.map.append(&mut other.map);
     }
@@ -104,12 +104,12 @@ impl<T: Ord> SortedSet<T> {
         self.iter().all(|value| other.contains(value))
     }
 
-    /// The values that both sets have.
+    /// Returns the values that are in both sets.
     pub fn intersection<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|value| other.contains(value))
     }
 
-    /// The values that only this set has.
+    /// Returns the values that are in this set but not in `other`.
     pub fn difference<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a T> {
         self.iter().filter(|value| !other.contains(value))
     }
