@@ -1,14 +1,14 @@
-//! An admin client: changes and describes a running cluster, one command at a time.
+//! The admin client, which changes or describes a running cluster one command at a time.
 //!
-//! A command goes to any broker, which forwards it to the controller (KIP-590). Exceptions: DeleteRecords goes to the partitions'
-//! leaders, a group operation to the group's coordinator, and a question about a broker's configuration to that broker. It is
-//! retried until it succeeds, fails for good, or `default.api.timeout.ms` has passed.
+//! The admin client can send most commands to any broker, which forwards them to the controller (KIP-590). It sends DeleteRecords
+//! to the partition leaders, group operations to the group coordinator, and requests about a broker's configuration to that broker.
+//! A command is retried until it succeeds, fails with a non-retriable error, or exceeds `default.api.timeout.ms`.
 //!
-//! Invariant: every command ends with exactly one AdminAnswered event, in the order in which the commands were given. If the
-//! answer to a CreateTopics was lost, the retry may fail with TOPIC_ALREADY_EXISTS because the first attempt succeeded; the
-//! application gets that error, as in Kafka.
+//! Invariant: every command produces exactly one AdminAnswered event, and commands complete in submission order. If a CreateTopics
+//! response is lost, the retry can fail with TOPIC_ALREADY_EXISTS because the first attempt succeeded. As in Kafka, the application
+//! receives that error.
 //!
-//! Source: Kafka's `KafkaAdminClient`. Called by: the world.
+//! Source: Kafka's `KafkaAdminClient`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,19 +33,19 @@ use tribunal_model::time::{Duration, Instant, Timers, Trail};
 #[derive(Clone, Debug, PartialEq)]
 pub struct AdminSetup {
     pub process: ProcessId,
-    /// Its name in the scenario.
+    /// The admin client's name in the scenario.
     pub name: String,
-    /// `bootstrap.servers`.
+    /// The value of `bootstrap.servers`.
     pub bootstrap: Vec<BrokerId>,
-    /// `request.timeout.ms`.
+    /// The value of `request.timeout.ms`.
     pub request_timeout: Duration,
-    /// `retry.backoff.ms`.
+    /// The value of `retry.backoff.ms`.
     pub retry_backoff: Duration,
-    /// `default.api.timeout.ms`: after this time a command fails.
+    /// The time after which a command fails (`default.api.timeout.ms`).
     pub api_timeout: Duration,
 }
 
-/// A command with its progress.
+/// An admin command and its progress.
 #[derive(Clone, Debug)]
 enum AdminCommand {
     Create(CreateTopicsRequest),
@@ -68,7 +68,7 @@ impl AdminCommand {
         }
     }
 
-    /// The next request, and its broker; `None` if any broker can answer.
+    /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
     fn request(&self) -> (Option<BrokerId>, Request) {
         match self {
             Self::Create(request) => (None, request.clone().into()),
@@ -81,7 +81,8 @@ impl AdminCommand {
     }
 }
 
-/// The broker whose configuration a request is about: only this broker can answer, or validate a change.
+/// Returns the broker whose configuration the request reads or changes. Only that broker can describe its configuration or validate
+/// a change to it.
 fn configured_broker(request: &Request) -> Option<BrokerId> {
     let resource = match request {
         Request::DescribeConfigs(request) => &request.resource,
@@ -94,24 +95,24 @@ fn configured_broker(request: &Request) -> Option<BrokerId> {
     }
 }
 
-/// A command that has not ended yet.
+/// An admin command that has not completed yet.
 #[derive(Clone, Debug)]
 struct PendingCommand {
     command: AdminCommand,
     deadline: Instant,
     trail: Trail,
     attempts: u32,
-    /// The first error that a retry cannot help with, of one of several topics or partitions.
+    /// The first non-retriable error returned for any of the command's topics or partitions.
     fatal_error: Option<ErrorCode>,
-    /// The error of the last attempt, if it is retried.
+    /// The error from the last attempt, if that error is being retried.
     last_error: Option<ErrorCode>,
 }
 
-/// A request in flight.
+/// An in-flight request from the admin client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum AdminRequest {
     Metadata,
-    /// The request of the command with this number. An answer with an old number belongs to a command that has timed out.
+    /// A request for the command with the given ID. A response with an older ID belongs to a command that has timed out.
     Command(u32),
 }
 
@@ -123,10 +124,10 @@ pub struct Admin {
     connections: Connections<AdminRequest>,
     timers: Timers<ClientTimer>,
     commands: VecDeque<PendingCommand>,
-    /// The number of the first command, counted from 0.
+    /// The ID of the command at the head of the queue. Command IDs start at 0.
     current: u32,
     is_in_flight: bool,
-    /// Of a service: the commands that have ended, each with its error and the responses that it was made of.
+    /// The completed commands with their errors and responses, recorded only if the admin client belongs to a service.
     answers: Option<ServiceAnswers>,
 }
 
@@ -139,13 +140,13 @@ struct ServiceAnswers {
 impl Admin {
     #[must_use]
     pub fn new(setup: Arc<AdminSetup>) -> Self {
-        // Kafka's `retry.backoff.max.ms` is ten times `retry.backoff.ms` by default, in both profiles.
+        // In both configuration profiles, `retry.backoff.max.ms` defaults to ten times `retry.backoff.ms`.
         let backoff = Backoff { initial: setup.retry_backoff, max: Duration(setup.retry_backoff.0.saturating_mul(10)) };
         let metadata = MetadataSetup {
             bootstrap: setup.bootstrap.clone(),
             topics: Vec::new(),
-            // Kafka differs: there an admin also refreshes its metadata after `metadata.max.age.ms`; here only when a request
-            // needs it.
+            // Kafka differs: its admin client also refreshes metadata after `metadata.max.age.ms`. The simulated admin client
+            // refreshes metadata only when a request needs it.
             max_age: Duration::MAX,
             backoff,
             may_create: false,
@@ -165,13 +166,13 @@ impl Admin {
         }
     }
 
-    /// An admin of a service, which is the client with this number.
+    /// Creates an admin client for a service. `client` is the client's index within the service.
     pub(super) fn of_service(setup: Arc<AdminSetup>, client: u8) -> Self {
         let admin = Self::new(setup);
         Self { connections: admin.connections.of_service(client), answers: Some(ServiceAnswers::default()), ..admin }
     }
 
-    /// The commands that have ended since the last call, in order.
+    /// Returns the commands that have completed since the last call, in order.
     pub(super) fn take_answers(&mut self) -> Vec<(Option<ErrorCode>, Vec<Response>)> {
         self.answers.as_mut().map(|answers| std::mem::take(&mut answers.ended)).unwrap_or_default()
     }
@@ -189,16 +190,18 @@ impl Admin {
         self.update_timeout();
     }
 
-    /// Sends the next request of the first command, unless one is in flight, the command backs off, or no broker is known yet.
+    /// Sends the next request for the current command. Does nothing if a request is in flight, the command is backing off, or no
+    /// broker is known yet.
     fn send_due(&mut self, cx: &mut Context<'_>) {
-        // Kafka differs: there the calls of an admin run side by side; here one after the other, so that the commands of a
-        // scenario take effect in the order in which they are written.
+        // Kafka differs: its admin client runs calls concurrently. The simulated admin client runs them sequentially, so that a
+        // scenario's commands take effect in the order in which they are written.
         let may_send = !self.is_in_flight && self.timers.due(&ClientTimer::Retry).is_none() && self.metadata.is_known();
         if let Some(first) = self.commands.front_mut().filter(|_| may_send) {
             first.attempts += 1;
             let (target, request) = first.command.request();
             cx.resume(first.trail);
-            // Kafka's admin client waits for a broker that the cluster does not list ("waiting for a node assignment").
+            // If the target broker is not in the cluster metadata, Kafka's admin client waits for it to appear ("waiting for a node
+            // assignment").
             if configured_broker(&request).is_some_and(|broker| !self.metadata.has_broker(broker)) {
                 self.metadata.request_update();
                 self.retry_later(cx);
@@ -217,7 +220,7 @@ impl Admin {
             (None, _) => {}
             (Some(AdminRequest::Metadata), Response::Metadata(response)) => self.metadata.apply(from, &response, cx),
             (Some(AdminRequest::Command(number)), response) => {
-                // The request belongs to a command that has timed out. Its answer must not end the next one.
+                // Ignore the response to a command that has timed out, so that it cannot complete the next command.
                 if number != self.current || !self.is_in_flight {
                     return;
                 }
@@ -239,24 +242,25 @@ impl Admin {
                     other => self.apply_answer(other.facts().error, cx),
                 }
             }
-            (Some(AdminRequest::Metadata), other) => unreachable!("{from} answered Metadata with API {}", other.api() as u8),
+            (Some(AdminRequest::Metadata), other) => unreachable!("{from} responded to Metadata with API {}", other.api() as u8),
         }
     }
 
-    /// Retries the topics with a retriable error; the others are done.
+    /// Handles a CreateTopics response and retries only the topics that failed with a retriable error.
     ///
-    /// Kafka differs: INVALID_REPLICATION_FACTOR and INVALID_REPLICA_ASSIGNMENT are not retried there. Here a scenario's admin creates
-    /// its topics while the brokers still register, so the command is retried until it times out.
+    /// Kafka differs: it does not retry INVALID_REPLICATION_FACTOR or INVALID_REPLICA_ASSIGNMENT. A scenario creates its topics
+    /// while the brokers are still registering, so the simulated admin client retries these errors until the command times out.
     fn apply_created(&mut self, response: CreateTopicsResponse, cx: &mut Context<'_>) {
         let Some(PendingCommand { command: AdminCommand::Create(request), fatal_error, last_error, .. }) =
             self.commands.front_mut()
         else {
-            unreachable!("CreateTopics answers a command to create topics")
+            unreachable!("only a command that creates topics receives a CreateTopics response")
         };
         *last_error = None;
         for created in response.topics {
             match created.result {
-                // A retry names only the topics that are left: one that exists by now would fail with TOPIC_ALREADY_EXISTS.
+                // A retry includes only the remaining topics, because a topic that was already created would fail with
+                // TOPIC_ALREADY_EXISTS.
                 Ok(_) => request.topics.retain(|topic| topic.name != created.name),
                 Err(code) if code.is_retriable() || needs_more_brokers(code) => *last_error = Some(code),
                 Err(code) => {
@@ -287,7 +291,7 @@ impl Admin {
 
     fn apply_deleted(&mut self, response: &DeleteRecordsResponse, cx: &mut Context<'_>) {
         let Some(AdminCommand::Delete(deletion)) = self.commands.front_mut().map(|first| &mut first.command) else {
-            unreachable!("DeleteRecords answers a command to delete records")
+            unreachable!("only a command that deletes records receives a DeleteRecords response")
         };
         let errors = deletion.apply_deleted(response);
         self.continue_deletion(errors, cx);
@@ -318,14 +322,14 @@ impl Admin {
         if is_done {
             self.answer(fatal_error, cx);
         } else if !has_leaders {
-            // All leaders have answered, but some partitions have to be retried: their leaders are looked up again.
+            // All leaders have responded, but some partitions need a retry, which starts by looking up their leaders again.
             self.retry_later(cx);
         }
     }
 
-    /// Retries errors which say that the request went to the wrong server, or that it was not ready. Any other error is the answer, even
-    /// one that a producer or consumer would retry because of stale metadata: the controller's metadata is not stale
-    /// (`KafkaAdminClient` returns it to the caller).
+    /// Retries the command if the error means that the request reached the wrong node or a node that was not ready. Any other error
+    /// completes the command, as in `KafkaAdminClient`. This includes errors that a producer or consumer would attribute to stale
+    /// metadata, because the controller's metadata is never stale.
     fn apply_answer(&mut self, error: Option<ErrorCode>, cx: &mut Context<'_>) {
         let is_retried = |code: &ErrorCode| {
             matches!(
@@ -352,8 +356,7 @@ impl Admin {
 
     fn retry_later(&mut self, cx: &mut Context<'_>) {
         let attempts = self.commands.front().map_or(0, |first| first.attempts);
-        // What was looked up before may be the reason for the failure, so the next attempt looks it up again (Kafka's
-        // `AdminApiDriver`).
+        // A stale lookup result may have caused the failure, so the next attempt repeats the lookup (Kafka's `AdminApiDriver`).
         match self.commands.front_mut().map(|first| &mut first.command) {
             Some(AdminCommand::Delete(deletion)) => deletion.forget_leaders(),
             Some(AdminCommand::Group(operation)) => operation.reset(),
@@ -364,7 +367,7 @@ impl Admin {
         self.timers.set(ClientTimer::Retry, at, cx.trail());
     }
 
-    /// Emits the rows of the answer, if the command is a query.
+    /// Emits an event for each row of the response if the current command is a query.
     fn emit_rows(&self, response: &Response, cx: &mut Context<'_>) {
         let Some(first) = self.commands.front() else { return };
         let rows = match &first.command {
@@ -379,9 +382,9 @@ impl Admin {
         }
     }
 
-    /// The one place where a command ends.
+    /// Completes the current command. Every command completes through this method.
     fn answer(&mut self, code: Option<ErrorCode>, cx: &mut Context<'_>) {
-        let first = self.commands.pop_front().expect("only the first command is answered");
+        let first = self.commands.pop_front().expect("only a queued command can complete");
         let api = first.command.api();
         self.current += 1;
         self.is_in_flight = false;
@@ -401,13 +404,13 @@ impl Admin {
     }
 
     fn handle_lost(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        // The broker may be gone, and partitions may have other leaders.
+        // The broker may be down, and its partitions may have new leaders.
         self.metadata.request_update();
         for sent in self.connections.lost(broker, &mut self.timers, cx) {
             match sent {
                 AdminRequest::Metadata => self.metadata.lost(cx),
                 AdminRequest::Command(number) if number == self.current && self.is_in_flight => {
-                    // The broker may have carried out the command. It is sent again all the same, as in Kafka.
+                    // As in Kafka, the command is resent even though the broker may already have executed it.
                     self.is_in_flight = false;
                     self.retry_later(cx);
                 }
@@ -426,19 +429,19 @@ impl Admin {
                 }
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
                 ClientTimer::Blocked => {
-                    // The error of the last attempt says more than the timeout; Kafka returns it as the cause of its
-                    // TimeoutException.
+                    // Report the error from the last attempt, which is more informative than a timeout. Kafka returns that error as
+                    // the cause of its TimeoutException.
                     let last = self.commands.front().and_then(|first| first.last_error);
                     self.answer(last.or(Some(ErrorCode::RequestTimedOut)), cx);
                 }
-                // The next request is sent at the end of the turn. An admin has no other timers.
+                // The next request is sent at the end of `step`. The admin client uses no other timers.
                 _ => {}
             }
         }
     }
 }
 
-/// Whether a topic that was refused may be possible when more brokers have registered.
+/// Returns whether a rejected topic could be created once more brokers have registered.
 fn needs_more_brokers(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::InvalidReplicationFactor | ErrorCode::InvalidReplicaAssignment)
 }
@@ -453,7 +456,7 @@ impl Machine for Admin {
             Input::Message(Message::Disconnected { from, .. } | Message::Unconnected { from, .. }) => {
                 self.handle_lost(broker(from), cx);
             }
-            Input::Message(Message::Request { from, .. }) => unreachable!("{from} sent a request to an admin"),
+            Input::Message(Message::Request { from, .. }) => unreachable!("{from} sent a request to an admin client"),
             Input::Deadline => self.handle_deadlines(cx),
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::CreateTopics(request)) => self.enqueue(AdminCommand::Create(request), cx),
@@ -469,7 +472,7 @@ impl Machine for Admin {
             Input::Command(
                 Command::Send(_) | Command::Transact(..) | Command::Consume(_) | Command::Service(_) | Command::ShutDown,
             ) => {
-                unreachable!("the scenario reader gives records to producers")
+                unreachable!("scenario validation sends only admin commands to an admin client")
             }
         }
         self.send_due(cx);

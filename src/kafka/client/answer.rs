@@ -1,13 +1,11 @@
-//! The answers to an admin's queries about topics, configurations and the quorum, as the rows that Kafka's command line tools print.
-//! Each row is an event, so that a run shows the answer.
-//!
-//! Called by: admin.
+//! Formats the responses to admin queries about topics, configurations and the controller quorum like the output of Kafka's
+//! command-line tools. The admin client emits each row as an event, so that the result appears in the run's output.
 
 use tribunal_model::event::keys::escaped;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 use tribunal_model::protocol::{ConfigSource, DescribeQuorumResponse, MetadataResponse, MetadataTopic, Response};
 
-/// The rows of the answer to a query; none for the answer to a change, or for an error.
+/// Returns the output rows for a query response. Returns no rows for an error or for the response to a change.
 pub(super) fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::Metadata(response) => topics(response),
@@ -17,7 +15,7 @@ pub(super) fn rows(response: &Response) -> Vec<String> {
             result => result.iter().flatten().map(|acl| escaped(acl.to_string().as_bytes())).collect(),
         },
         Response::DescribeConfigs(response) => {
-            // As `kafka-configs --describe` without `--all`: only what is set.
+            // Like `kafka-configs --describe` without `--all`, list only the keys that are set explicitly.
             let set = response.result.iter().flatten().filter(|config| config.source != ConfigSource::Default);
             let rows: Vec<String> = set.map(|config| format!("{}={} ({:?})", config.key, config.value, config.source)).collect();
             if rows.is_empty() && response.result.is_ok() { vec!["every key has its default".to_owned()] } else { rows }

@@ -1,6 +1,6 @@
-//! The wait before a retry: exponential, with 20 % of jitter, up to a maximum (KIP-580).
+//! Exponential retry backoff with 20% jitter and an upper bound (KIP-580).
 //!
-//! Invariant: the wait never exceeds `retry.backoff.max.ms`. Only the jitter is random.
+//! Invariant: the backoff never exceeds `retry.backoff.max.ms`. The jitter is the only random component of the backoff.
 //!
 //! Source: Kafka's `ExponentialBackoff`.
 
@@ -9,34 +9,35 @@ use tribunal_model::context::Context;
 use tribunal_model::ids::BrokerId;
 use tribunal_model::time::Duration;
 
-/// The parameters of the wait.
+/// The parameters of an exponential backoff.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Backoff {
-    /// The wait before the first retry (`retry.backoff.ms`).
+    /// The backoff before the first retry (`retry.backoff.ms`).
     pub(super) initial: Duration,
-    /// The longest wait (`retry.backoff.max.ms`).
+    /// The maximum backoff (`retry.backoff.max.ms`).
     pub(super) max: Duration,
 }
 
-/// What is retried. Each has its own stream of random choices, so that one more retry of one kind does not change the others.
+/// The kind of operation being retried. Each kind has a separate random stream, so an extra retry of one kind does not change the
+/// jitter of other kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reason {
     Metadata,
     /// A connection to a broker.
     Reconnect(BrokerId),
-    /// Requests about a partition; the number is the client's own.
+    /// Requests for the partition with the given client-local ID.
     Partition(u32),
-    /// An admin's command.
+    /// An admin command.
     Command,
     /// A connection to a group coordinator.
     Coordinator(BrokerId),
     FindCoordinator,
-    /// JoinGroup, SyncGroup and heartbeats.
+    /// JoinGroup, SyncGroup and heartbeat requests.
     Membership,
     OffsetFetch,
-    /// OffsetCommit.
+    /// OffsetCommit requests.
     Commit,
-    /// InitProducerId.
+    /// InitProducerId requests.
     ProducerId,
 }
 
@@ -58,7 +59,7 @@ impl Reason {
 }
 
 impl Backoff {
-    /// The shortest wait that the jitter allows after this many consecutive failures.
+    /// Returns the shortest backoff that the jitter allows after `failures` consecutive failures.
     pub(super) fn shortest_after(self, failures: u32) -> Duration {
         if self.max <= self.initial {
             return self.max;
@@ -72,14 +73,14 @@ impl Backoff {
         self.initial.0.saturating_mul(1 << doublings).min(self.max.0)
     }
 
-    /// The wait after this many consecutive failures, the first being 1.
+    /// Returns the backoff after `failures` consecutive failures, where the first failure counts as 1.
     pub(super) fn after(self, failures: u32, reason: Reason, cx: &mut Context<'_>) -> Duration {
         if self.max <= self.initial {
-            // Kafka's wait is then always the maximum, without growth or jitter.
+            // If the maximum does not exceed the initial backoff, Kafka always uses the maximum, without growth or jitter.
             return self.max;
         }
         let term = self.without_jitter(failures);
-        // Without jitter, clients that failed together would retry together.
+        // Without jitter, clients that failed at the same time would all retry at the same time.
         let fifth = term / 5;
         let high = term.saturating_add(fifth).min(self.max.0);
         let odds = Odds::Range { low: term - fifth, high, quiet: term };

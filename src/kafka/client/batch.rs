@@ -1,9 +1,9 @@
-//! A producer's batch, from its first record to its outcome.
+//! A producer batch, which collects records for one partition and tracks their delivery attempts.
 //!
-//! Invariant: a closed batch is sent with the same bytes each time. `may_be_appended` never becomes false again: if one attempt
-//! may have been appended, a later error does not prove that the batch is not in the log.
+//! Invariant: every attempt sends the same bytes for a closed batch. Once `may_be_appended` is true it stays true, because a later
+//! error does not prove that an earlier attempt failed to append the batch.
 //!
-//! Source: Kafka's `ProducerBatch`. Called by: accumulator and sender.
+//! Source: Kafka's `ProducerBatch`.
 
 use bytes::Bytes;
 
@@ -15,30 +15,30 @@ use tribunal_model::ids::{Digest, LeaderEpoch, SendId, TopicPartition};
 use tribunal_model::record::{BatchBuilder, RecordBatch, stamp_producer};
 use tribunal_model::time::{Instant, Timestamp, Trail};
 
-/// Identifies a batch. The order is that of creation, in which batches expire.
+/// Identifies a batch. Keys sort by creation time, which is also the order in which batches expire.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct BatchKey {
-    /// When its first record was added.
+    /// The time at which the batch's first record was added.
     pub(super) created: Instant,
-    /// Distinguishes batches of the same instant.
+    /// A counter that distinguishes batches created at the same instant.
     pub(super) number: u32,
 }
 
-/// What the events of a record's outcome need.
+/// The data needed to report the outcome of a send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct BatchedSend {
     pub(super) send: SendId,
-    /// The digest of key and value.
+    /// The digest of the record's key and value.
     pub(super) digest: Digest,
 }
 
-/// A record whose partition is chosen.
+/// A record that has been assigned a partition.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PartitionedRecord<'a> {
     pub(super) queue: QueueId,
     pub(super) partition: TopicPartition,
     pub(super) sent: BatchedSend,
-    /// Its CreateTime.
+    /// The record's CreateTime timestamp.
     pub(super) timestamp: Timestamp,
     pub(super) record: &'a NewRecord,
 }
@@ -49,34 +49,35 @@ enum BatchContent {
     Closed(Bytes),
 }
 
-/// A batch, open or closed.
+/// A batch of records that is either open for appends or closed.
 #[derive(Clone, Debug)]
 pub(super) struct ProducerBatch {
     pub(super) queue: QueueId,
     pub(super) partition: TopicPartition,
-    /// The records, in order.
+    /// The sends of the batch's records, in append order.
     pub(super) sends: Vec<BatchedSend>,
-    /// The bytes of `buffer.memory` that it occupies.
+    /// The number of bytes of `buffer.memory` that the batch occupies.
     pub(super) reserved: u64,
     pub(super) attempts: u32,
-    /// Not to be sent again before this time.
+    /// The earliest time at which the batch may be retried.
     pub(super) retry_at: Option<Instant>,
-    /// The error of the last attempt.
+    /// The error from the last attempt.
     pub(super) last_error: Option<ErrorCode>,
-    /// The leader epoch in the metadata at the last attempt.
+    /// The leader epoch that the producer's metadata showed at the last attempt.
     pub(super) tried_epoch: Option<LeaderEpoch>,
-    /// It is part of a batch that was too large for the topic.
+    /// Whether this batch was split from a batch that was too large for the topic.
     pub(super) is_split: bool,
     pub(super) is_in_flight: bool,
-    /// Its producer id, epoch and first sequence, once an idempotent producer has sent it.
+    /// The batch's producer ID, epoch and base sequence, which an idempotent producer sets when it first sends the batch.
     pub(super) producer: Option<ProducerFacts>,
-    /// It belongs to the producer's transaction.
+    /// Whether the batch belongs to the producer's transaction.
     pub(super) is_transactional: bool,
-    /// It got other sequences since it was sent last.
+    /// Whether the batch's sequence numbers have changed since it was last sent.
     pub(super) is_renumbered: bool,
-    /// An attempt may have been appended to the log.
+    /// Whether any attempt may have appended the batch to the log.
     pub(super) may_be_appended: bool,
-    /// The cause of its next attempt: the SendInvoked event of its first record, later the answer that made a retry necessary.
+    /// The event that causes the next attempt. The cause is initially the first record's SendInvoked event, and later the response
+    /// that triggered a retry.
     pub(super) trail: Trail,
     content: BatchContent,
 }
@@ -111,7 +112,7 @@ impl ProducerBatch {
         matches!(self.content, BatchContent::Closed(_))
     }
 
-    /// The size in bytes.
+    /// Returns the size of the batch in bytes.
     pub(super) fn size(&self) -> u64 {
         match &self.content {
             BatchContent::Open(builder) => builder.estimated_size() as u64,
@@ -119,8 +120,8 @@ impl ProducerBatch {
         }
     }
 
-    /// Whether the record fits into `limit` bytes. The first record always does. A batch for a deleted topic of the same name
-    /// takes none.
+    /// Returns whether the record can be added without the batch exceeding `limit` bytes. The first record always fits. A batch
+    /// created for a deleted topic accepts no records for a recreated topic with the same name.
     pub(super) fn has_room(&self, partitioned: &PartitionedRecord<'_>, limit: u64) -> bool {
         if self.partition != partitioned.partition {
             return false;
@@ -132,7 +133,7 @@ impl ProducerBatch {
         }
     }
 
-    /// As [`ProducerBatch::has_room`], for a record whose partition is not chosen yet.
+    /// Like [`ProducerBatch::has_room`], but for a record that has not been assigned a partition yet.
     pub(super) fn fits(&self, record: &NewRecord, timestamp: Timestamp, limit: u64) -> bool {
         match &self.content {
             BatchContent::Open(builder) => size_with(builder, timestamp, record) <= limit,
@@ -140,13 +141,14 @@ impl ProducerBatch {
         }
     }
 
-    /// Adds a record. Returns the number of bytes added.
+    /// Appends a record and returns the number of bytes added.
     ///
     /// # Panics
-    /// If the batch is closed: call [`ProducerBatch::has_room`] first.
+    ///
+    /// Panics if the batch is closed, so callers must check [`ProducerBatch::has_room`] first.
     pub(super) fn append(&mut self, partitioned: &PartitionedRecord<'_>) -> u64 {
         let before = self.size();
-        let BatchContent::Open(builder) = &mut self.content else { unreachable!("a closed batch has no room") };
+        let BatchContent::Open(builder) = &mut self.content else { unreachable!("cannot append to a closed batch") };
         let record = partitioned.record;
         builder.append(partitioned.timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers);
         self.sends.push(partitioned.sent);
@@ -161,11 +163,11 @@ impl ProducerBatch {
             BatchContent::Closed(bytes) => bytes,
         };
         self.content = BatchContent::Closed(bytes.clone());
-        assert!(!self.sends.is_empty(), "a batch is opened for a record");
+        assert!(!self.sends.is_empty(), "a batch has at least one record");
         bytes
     }
 
-    /// Closes the batch, and sets its producer id, epoch and first sequence.
+    /// Closes the batch and sets its producer ID, epoch and base sequence.
     pub(super) fn set_producer(&mut self, producer: ProducerFacts) {
         let bytes = self.close();
         self.content = BatchContent::Closed(stamp_producer(&bytes, producer, self.is_transactional));
@@ -173,26 +175,26 @@ impl ProducerBatch {
     }
 
     pub(super) fn record_count(&self) -> u32 {
-        u32::try_from(self.sends.len()).expect("a batch has less than 2^32 records")
+        u32::try_from(self.sends.len()).expect("a batch has fewer than 2^32 records")
     }
 
-    /// Notes the error of an attempt, and whether the batch may have been appended nevertheless.
+    /// Records the error from an attempt, and whether the batch may have been appended despite the error.
     pub(super) fn note_error(&mut self, code: ErrorCode, acks: Acks) {
         self.last_error = Some(code);
         self.may_be_appended |= !proves_not_appended(code, acks);
     }
 
-    /// Notes that an attempt will not be answered: it may have been appended.
+    /// Records that an attempt will get no response, which means that the batch may have been appended.
     pub(super) fn note_no_response(&mut self, code: ErrorCode) {
         self.last_error = Some(code);
         self.may_be_appended = true;
     }
 
-    /// Splits a batch that was too large for the topic into batches of at most `limit` bytes, or of one record, in the records'
-    /// order. Errors: only if its own bytes cannot be decoded.
+    /// Splits a batch that was too large for the topic, preserving the record order. Each new batch has at most `limit` bytes or
+    /// contains a single record. Returns an error only if the batch cannot be decoded.
     pub(super) fn split(mut self, limit: u64) -> Result<Vec<Self>, StorageError> {
         let decoded = RecordBatch::decode(self.close())?;
-        assert_eq!(decoded.records.len(), self.sends.len(), "each record of a batch is a send");
+        assert_eq!(decoded.records.len(), self.sends.len(), "each record in a batch has a matching send");
         let records = decoded.records.into_iter().map(|read| {
             let headers = read.headers.into_iter().map(|(key, value)| (String::from_utf8_lossy(&key).into_owned(), value));
             let headers = headers.collect();
@@ -200,8 +202,8 @@ impl ProducerBatch {
             (read.timestamp, NewRecord { key: read.key, value: read.value, headers, partition: None, timestamp })
         });
         let records: Vec<(Timestamp, NewRecord)> = records.collect();
-        // If half the size is less than the largest record, then records that fit beside each other into the size of the largest
-        // one stay together.
+        // When a batch is split again, the limit never drops below the size of its largest record, so smaller records that together
+        // fit in that size share a batch.
         let size_alone = |(at, record): &(Timestamp, NewRecord)| size_with(&BatchBuilder::new(*at), *at, record);
         let largest = if self.is_split { records.iter().map(size_alone).max().unwrap_or(0) } else { 0 };
         let limit = limit.max(largest);
@@ -213,13 +215,13 @@ impl ProducerBatch {
                 continue;
             }
             let mut part = Self::open((self.queue, self.partition), timestamp, 0);
-            // What may have happened to the whole batch may have happened to each of its parts.
+            // If the original batch may have been appended, then so may the records in each split batch.
             (part.trail, part.may_be_appended, part.last_error) = (self.trail, self.may_be_appended, self.last_error);
             part.is_split = true;
             part.append(&partitioned);
             parts.push(part);
         }
-        // The parts share the sequences of the whole, so that none of them can be stored twice.
+        // The split batches reuse the sequence numbers of the original batch, so that the broker cannot store a record twice.
         let mut producer = self.producer;
         for part in &mut parts {
             part.close();
@@ -237,10 +239,10 @@ fn size_with(builder: &BatchBuilder, timestamp: Timestamp, record: &NewRecord) -
     builder.size_with(timestamp, record.key.as_deref(), record.value.as_deref(), &record.headers) as u64
 }
 
-/// Whether an error proves that the attempt appended nothing.
+/// Returns whether an error proves that the attempt did not append the batch.
 ///
-/// With acks=all it does not if the broker is no leader: a leader that loses its role or its partition while the batch waits for
-/// the ISR answers with the same error as a broker that never was one.
+/// With `acks=all`, an error that says the broker is not the leader proves nothing. A leader that loses the partition while an
+/// appended batch waits for the ISR returns the same error as a broker that was never the leader.
 fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
     let is_rejection = matches!(
         code,
@@ -257,11 +259,11 @@ fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
     );
     let is_absence =
         matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition | ErrorCode::LeaderNotAvailable);
-    // Other errors prove nothing. Some of them are no answers to a Produce request: a broker that sends one is not to be trusted.
+    // Any other error is inconclusive, including errors that a broker should never return for a Produce request.
     is_rejection || (is_absence && acks != Acks::All)
 }
 
-/// The maximum size of a record in a batch: its fields, and 21 bytes for the varints and attributes around them.
+/// Returns an upper bound on a record's size in a batch, which is the size of its fields plus 21 bytes for varints and attributes.
 pub(super) fn record_size_bound(record: &NewRecord) -> u64 {
     const AROUND: u64 = 21;
     const LENGTH: u64 = 5;

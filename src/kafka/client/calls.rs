@@ -1,9 +1,9 @@
-//! The application of a transactional producer. Its calls wait for each other, as in an application with one thread.
+//! The application that drives a transactional producer. The application is single-threaded, so each call waits for the previous
+//! call to return.
 //!
-//! Either the scenario names the calls, or the application follows a plan: records that are sent together are one transaction, an error is
-//! followed by an abort, and a producer that cannot be used any more is replaced.
-//!
-//! Called by: producer.
+//! A scenario either lists the transactional calls explicitly or gives the application a [`TransactionPlan`]. With a plan, the
+//! application groups consecutive records into transactions, aborts a transaction after an error, and replaces the producer after a
+//! fatal error.
 
 use std::collections::VecDeque;
 
@@ -13,43 +13,43 @@ use tribunal_model::context::{ConsumedOffsets, Context, NewRecord};
 use tribunal_model::event::{ProducerState, TransactionCall};
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// How an application makes transactions by itself.
+/// Configures how an application groups records into transactions automatically.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TransactionPlan {
-    /// A transaction is committed after this time.
+    /// The time after which the application commits an open transaction.
     pub every: Duration,
-    /// It is committed earlier if it has so many records.
+    /// The number of records at which the application commits a transaction early.
     pub records: u32,
-    /// Each so many-th transaction is aborted instead; 0 is none.
+    /// If nonzero, the application aborts every nth transaction instead of committing it.
     pub abort_every: u32,
 }
 
 impl Default for TransactionPlan {
-    /// As Kafka Streams with exactly-once processing (`commit.interval.ms`).
+    /// Returns a plan that matches the default `commit.interval.ms` of Kafka Streams with exactly-once processing.
     fn default() -> Self {
         Self { every: Duration::from_millis(100), records: u32::MAX, abort_every: 0 }
     }
 }
 
-/// What an application does next.
+/// A call that the application makes on its producer.
 #[derive(Clone, Debug)]
 enum ApplicationCall {
     Send(NewRecord),
     Transaction(TransactionCall, Option<Box<ConsumedOffsets>>),
 }
 
-/// An application, and the calls that it has not made yet.
+/// A transactional application and its queue of pending calls.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionalApplication {
     calls: VecDeque<(ApplicationCall, Trail)>,
     plan: Option<TransactionPlan>,
-    /// When the present transaction is due.
+    /// The time at which the current transaction should end.
     due: Option<Instant>,
-    /// When a producer that failed is replaced.
+    /// The time at which the failed producer will be replaced.
     replaced_at: Option<Instant>,
-    /// The records of the present transaction.
+    /// The number of records in the current transaction.
     records: u32,
-    /// The transactions that have begun.
+    /// The number of transactions started so far.
     transactions: u32,
 }
 
@@ -68,10 +68,10 @@ impl Producer {
         self.application.calls.push_back((ApplicationCall::Transaction(call, offsets), cx.trail()));
     }
 
-    /// Makes the next calls, until one has to wait.
+    /// Makes queued calls until a call blocks.
     pub(super) fn make_calls(&mut self, cx: &mut Context<'_>) {
         let turn = cx.trail();
-        // A send blocks until its partition is known, and the other calls wait behind it.
+        // A send blocks until its partition is known, which delays all later calls.
         while !self.sender.is_call_awaited() && self.has_sent_all() {
             let call = match self.application.plan {
                 Some(plan) => self.planned_call(plan, cx),
@@ -94,7 +94,7 @@ impl Producer {
         cx.resume(turn);
     }
 
-    /// The next call by the plan.
+    /// Returns the next call that the transaction plan requires.
     fn planned_call(&mut self, plan: TransactionPlan, cx: &mut Context<'_>) -> Option<(ApplicationCall, Trail)> {
         let trail = cx.trail();
         let call = match self.sender.transaction_state()? {
@@ -119,12 +119,12 @@ impl Producer {
                 if is_aborted { TransactionCall::Abort } else { TransactionCall::Commit }
             }
             ProducerState::AbortableError => TransactionCall::Abort,
-            // The operation went on after the call had returned.
+            // The call timed out while its operation was still in progress, so repeat the call.
             ProducerState::Initializing => TransactionCall::Init,
             ProducerState::Committing => TransactionCall::Commit,
             ProducerState::Aborting => TransactionCall::Abort,
             ProducerState::FatalError => {
-                // Not at once: the error may have a cause that lasts.
+                // Wait before replacing the producer, because the cause of the error may persist.
                 let wait = self.setup.config.retry_backoff_max;
                 let at = *self.application.replaced_at.get_or_insert(cx.mono().plus(wait));
                 if cx.mono() < at {

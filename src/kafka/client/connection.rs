@@ -1,14 +1,17 @@
-//! The requests in flight of a client, by broker, with their timeouts; and the back-off of brokers that did not answer. Shared by
-//! producer, consumer and admin.
+//! Tracks a client's in-flight requests, request timeouts and reconnect backoff for each broker. The producer, the consumer and the
+//! admin client all use this module.
 //!
-//! Invariant: every request is either answered or returned as lost, exactly once. The requests of a broker are in the order in
-//! which they were sent; one timer watches the earliest of their deadlines.
+//! When a request times out or a connection closes, all requests in flight on that connection are lost, and the client backs off
+//! before it uses the broker again.
 //!
-//! Source: Kafka's `NetworkClient`, `InFlightRequests` and `ClusterConnectionStates`; KIP-144 (back-off before a reconnect).
+//! Invariant: every request either receives a response or is reported as lost, exactly once. Each broker's requests are kept in
+//! send order, and a single timer tracks their earliest deadline.
 //!
-//! Kafka differs: the back-off before a reconnect is `retry.backoff.ms` here, not `reconnect.backoff.ms`.
+//! Source: Kafka's `NetworkClient`, `InFlightRequests` and `ClusterConnectionStates`; KIP-144 (reconnect backoff).
 //!
-//! Not modelled: closing of idle connections, API versions, throttling.
+//! Kafka differs: it uses `reconnect.backoff.ms` for the reconnect backoff, whereas the simulator uses `retry.backoff.ms`.
+//!
+//! This module does not model idle connection expiry, API versions or throttling.
 
 use std::collections::VecDeque;
 
@@ -19,81 +22,81 @@ use tribunal_model::ids::{BrokerId, BrokerSet, CorrelationId, ProcessId};
 use tribunal_model::protocol::Request;
 use tribunal_model::time::{Duration, Instant, Timers};
 
-/// The timers of a client.
+/// Identifies one of a client's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ClientTimer {
-    /// The request to this broker with the earliest deadline times out.
+    /// Fires when the earliest in-flight request to this broker times out.
     Request(BrokerId),
-    /// The back-off of a broker is over.
+    /// Fires when the reconnect backoff for this broker expires.
     Reconnect(BrokerId),
-    /// Metadata has to be requested.
+    /// Fires when a metadata refresh is due.
     Metadata,
-    /// A producer's linger or retry, or a consumer's retry, for one partition. The number is the client's own.
+    /// Fires when the linger time or retry backoff expires for the partition with this client-local ID.
     Partition(u32),
-    /// `delivery.timeout.ms` of a producer's oldest batch is over.
+    /// Fires when the producer's oldest batch exceeds `delivery.timeout.ms`.
     Delivery,
-    /// `max.block.ms` of the oldest waiting send, or the timeout of an admin's command, is over.
+    /// Fires when the oldest blocked send exceeds `max.block.ms`, or when an admin command times out.
     Blocked,
-    /// The back-off of an admin's command is over.
+    /// Fires when the retry backoff for an admin command expires.
     Retry,
-    /// A timer of a consumer's group membership.
+    /// A timer for the consumer's group membership.
     Group(GroupTimer),
-    /// A timer of a consumer's application.
+    /// A timer for the consumer's application.
     Application(ApplicationTimer),
-    /// The back-off of InitProducerId is over.
+    /// Fires when the retry backoff for InitProducerId expires.
     ProducerId,
-    /// The back-off of a request about a transaction is over.
+    /// Fires when the retry backoff for a transactional request expires.
     Transaction,
-    /// `max.block.ms` of a call about a transaction is over.
+    /// Fires when a transactional call exceeds `max.block.ms`.
     Call,
-    /// A producer's application ends its transaction, or replaces its producer.
+    /// Fires when a transactional application should end its transaction or replace its producer.
     Plan,
 }
 
-/// The timers of a consumer's group membership.
+/// Identifies a timer for a consumer's group membership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GroupTimer {
-    /// The request to this coordinator with the earliest deadline times out.
+    /// Fires when the earliest in-flight request to this coordinator times out.
     Request(BrokerId),
-    /// The back-off of a coordinator is over.
+    /// Fires when the reconnect backoff for this coordinator expires.
     Reconnect(BrokerId),
-    /// The back-off of FindCoordinator is over.
+    /// Fires when the retry backoff for FindCoordinator expires.
     Find,
-    /// The back-off of the membership's requests is over.
+    /// Fires when the retry backoff for group membership requests expires.
     Rejoin,
-    /// A heartbeat is due.
+    /// Fires when a heartbeat is due.
     Heartbeat,
-    /// No heartbeat was answered for `session.timeout.ms`.
+    /// Fires when no heartbeat has succeeded for `session.timeout.ms`.
     Session,
-    /// The application has not polled for `max.poll.interval.ms`.
+    /// Fires when the application has not polled for `max.poll.interval.ms`.
     PollInterval,
-    /// The back-off of OffsetFetch is over.
+    /// Fires when the retry backoff for OffsetFetch expires.
     OffsetFetch,
-    /// The back-off of OffsetCommit is over.
+    /// Fires when the retry backoff for OffsetCommit expires.
     Commit,
-    /// The commit with the earliest deadline times out.
+    /// Fires when the commit with the earliest deadline times out.
     CommitTimeout,
 }
 
-/// The timers of a consumer's application.
+/// Identifies a timer for a consumer's application.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum ApplicationTimer {
-    /// A record, or the work of a poll, is processed.
+    /// Fires when the application finishes processing a record or finishes its per-poll work.
     Processed,
-    /// Its worker has processed a record.
+    /// Fires when the worker thread finishes processing a record.
     Worked,
-    /// The next poll commits offsets (`enable.auto.commit`).
+    /// Fires when an auto-commit becomes due, so that the next poll commits offsets (`enable.auto.commit`).
     AutoCommit,
-    /// It replaces its producer, which cannot be used any more.
+    /// Fires when the application should replace its failed producer.
     Replace,
 }
 
-/// A request to be sent.
+/// The destination, timeout and tag of an outgoing request.
 pub(super) struct QueuedRequest<W> {
     pub(super) to: BrokerId,
-    /// How long to wait for the answer.
+    /// The maximum time to wait for the response.
     pub(super) timeout: Duration,
-    /// What the client needs to handle the answer.
+    /// The context that the client needs to handle the response.
     pub(super) tag: W,
 }
 
@@ -124,7 +127,7 @@ impl<W> Peer<W> {
     }
 }
 
-/// The connections of a client for one purpose, by broker. `W` is what the client needs to handle an answer.
+/// A client's connections to the brokers for one purpose. `W` is the context that the client needs to handle a response.
 #[derive(Clone, Debug)]
 pub(super) struct Connections<W> {
     peers: Vec<Peer<W>>,
@@ -139,17 +142,18 @@ impl<W> Connections<W> {
         Self { peers: Vec::new(), next_correlation: 0, request_timeout, backoff, purpose: Purpose::Client }
     }
 
-    /// Connections to group coordinators.
+    /// Creates the set of connections that a consumer uses for group coordinators.
     pub(super) fn to_coordinators(request_timeout: Duration, backoff: Backoff) -> Self {
         Self { purpose: Purpose::Coordinator, ..Self::new(request_timeout, backoff) }
     }
 
-    /// Connections of the producer of a consumer's application.
+    /// Marks these connections as belonging to the producer of a consumer's application.
     pub(super) fn for_writing(self) -> Self {
         Self { purpose: Purpose::Producer, ..self }
     }
 
-    /// Connections of one of the clients of a service, beside those of the others.
+    /// Marks these connections as belonging to one client of a service, which keeps them separate from those of the service's other
+    /// clients.
     pub(super) fn of_service(self, client: u8) -> Self {
         let is_for_coordinator = self.purpose.is_for_coordinator();
         Self { purpose: if is_for_coordinator { Purpose::ServiceCoordinator(client) } else { Purpose::Service(client) }, ..self }
@@ -179,14 +183,14 @@ impl<W> Connections<W> {
         if self.purpose.is_for_coordinator() { Reason::Coordinator(broker) } else { Reason::Reconnect(broker) }
     }
 
-    /// Sends a request with `request.timeout.ms`.
+    /// Sends a request that times out after `request.timeout.ms`.
     #[track_caller]
     pub(super) fn send(&mut self, to: BrokerId, request: Request, tag: W, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) {
         let call = QueuedRequest { to, timeout: self.request_timeout, tag };
         self.send_with_timeout(call, request, timers, cx);
     }
 
-    /// Sends a request with a timeout of its own.
+    /// Sends a request with a custom timeout.
     #[track_caller]
     pub(super) fn send_with_timeout(
         &mut self,
@@ -200,14 +204,15 @@ impl<W> Connections<W> {
         let deadline = cx.mono().plus(timeout);
         let timer = self.request_due(to);
         let peer = self.peer(to);
-        // The newest request is not always the last to time out: a JoinGroup may wait for a whole rebalance.
+        // The newest request does not always have the latest deadline, because a JoinGroup request can wait for an entire
+        // rebalance.
         if peer.earliest_deadline().is_none_or(|earliest_deadline| deadline < earliest_deadline) {
             timers.set(timer, deadline, cx.trail());
         }
         peer.in_flight.push_back(InFlight { correlation, deadline, tag });
     }
 
-    /// Sends a request that is not answered (acks=0).
+    /// Sends a request that expects no response (`acks=0`).
     #[track_caller]
     pub(super) fn send_unanswered(&mut self, to: BrokerId, request: Request, cx: &mut Context<'_>) -> CorrelationId {
         let correlation = CorrelationId(self.next_correlation);
@@ -216,7 +221,8 @@ impl<W> Connections<W> {
         correlation
     }
 
-    /// Removes the request that was answered, and returns its tag; `None` if the client has given it up.
+    /// Removes the in-flight request that matches a response and returns its tag. Returns `None` if the client has already
+    /// abandoned the request.
     pub(super) fn answered(
         &mut self,
         from: BrokerId,
@@ -228,7 +234,7 @@ impl<W> Connections<W> {
         let peer = self.peer(from);
         let index = peer.in_flight.iter().position(|request| request.correlation == correlation)?;
         let request = peer.in_flight.remove(index)?;
-        // Any answer shows that the broker can be reached, so the next failure counts as the first one again.
+        // Any response shows that the broker is reachable, so reset the reconnect backoff.
         peer.failures = 0;
         peer.retry_at = None;
         timers.cancel(reconnect_due);
@@ -242,8 +248,8 @@ impl<W> Connections<W> {
         Some(request.tag)
     }
 
-    /// The connection to a broker is closed, by the broker or because a request timed out. Returns the tags of all requests in
-    /// flight, oldest first, and backs off from the broker.
+    /// Handles a connection that was closed by the broker or by a request timeout. Starts the reconnect backoff and returns the
+    /// tags of all in-flight requests, oldest first.
     pub(super) fn lost(&mut self, broker: BrokerId, timers: &mut Timers<ClientTimer>, cx: &mut Context<'_>) -> Vec<W> {
         let (backoff, now, reason) = (self.backoff, cx.mono(), self.reconnect_reason(broker));
         let (request_due, reconnect_due) = (self.request_due(broker), self.reconnect_due(broker));
@@ -251,44 +257,45 @@ impl<W> Connections<W> {
         peer.failures = peer.failures.saturating_add(1);
         let retry_at = now.plus(backoff.after(peer.failures, reason, cx));
         peer.retry_at = Some(retry_at);
-        // All requests on the connection are lost, not only the one that timed out: Kafka closes the connection
-        // (`NetworkClient.handleTimedOutRequests`), on which no later request is answered before that one.
+        // A timeout loses every request on the connection. Responses arrive in request order, so Kafka closes the whole connection
+        // (`NetworkClient.handleTimedOutRequests`).
         let lost = peer.in_flight.drain(..).map(|request| request.tag).collect();
         timers.cancel(request_due);
         timers.set(reconnect_due, retry_at, cx.trail());
         lost
     }
 
-    /// The back-off of a broker is over.
+    /// Ends the reconnect backoff for a broker.
     pub(super) fn reconnect(&mut self, broker: BrokerId) {
         self.peer(broker).retry_at = None;
     }
 
-    /// Whether the broker is not backing off.
+    /// Returns `true` unless the client is in a reconnect backoff for the broker.
     pub(super) fn is_available(&self, broker: BrokerId) -> bool {
         self.peers.get(usize::from(broker.0)).is_none_or(|peer| peer.retry_at.is_none())
     }
 
-    /// The brokers with requests in flight.
+    /// Returns the brokers that have requests in flight.
     pub(super) fn in_use(&self) -> Vec<BrokerId> {
         let ids = (0..).map(BrokerId).zip(&self.peers);
         ids.filter(|(_, peer)| !peer.in_flight.is_empty()).map(|(broker, _)| broker).collect()
     }
 
-    /// What the requests in flight are about, the oldest first.
+    /// Returns the tags of the requests in flight to a broker, oldest first.
     pub(super) fn sent_to(&self, broker: BrokerId) -> impl Iterator<Item = &W> {
         self.peers.get(usize::from(broker.0)).into_iter().flat_map(|peer| peer.in_flight.iter().map(|sent| &sent.tag))
     }
 
-    /// The number of requests in flight.
+    /// Returns the number of requests in flight to a broker.
     pub(super) fn in_flight(&self, broker: BrokerId) -> usize {
         self.peers.get(usize::from(broker.0)).map_or(0, |peer| peer.in_flight.len())
     }
 
-    /// The available brokers with the fewest recent failures and, among these, the fewest requests in flight.
+    /// Returns the available brokers with the fewest recent failures, breaking ties by the fewest in-flight requests.
     pub(super) fn least_loaded(&self, among: BrokerSet) -> Vec<BrokerId> {
         let available = || among.iter().filter(|broker| self.is_available(*broker));
-        // Kafka differs: there established connections come before new ones; here brokers without recent failures come first.
+        // Kafka differs: it prefers brokers with an established connection, whereas the simulator prefers brokers without recent
+        // failures.
         let load = |broker: BrokerId| (self.failures(broker), self.in_flight(broker));
         let least = available().map(load).min();
         available().filter(|broker| Some(load(*broker)) == least).collect()
@@ -307,13 +314,14 @@ impl<W> Connections<W> {
     }
 }
 
-/// The broker a message came from.
+/// Returns the ID of the broker that sent a message.
 ///
 /// # Panics
-/// If the message is not from a broker: clients open no other connections.
+///
+/// Panics if the process is not a broker, because clients connect only to brokers.
 pub(super) fn broker(process: ProcessId) -> BrokerId {
     match process {
         ProcessId::Broker(broker) => broker,
-        ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => unreachable!("clients are connected to brokers only"),
+        ProcessId::World | ProcessId::Controller(_) | ProcessId::Client(_) => unreachable!("clients connect only to brokers"),
     }
 }

@@ -1,11 +1,11 @@
-//! An admin's DeleteRecords: which leader to ask about which partitions.
+//! Routes an admin client's DeleteRecords command to the partition leaders.
 //!
-//! The leaders are looked up first (Metadata), then each is sent its partitions, one leader after the other. Partitions with a
-//! retriable error are looked up again.
+//! The admin client looks up the leaders with a Metadata request, then sends a DeleteRecords request to each leader in turn. If a
+//! partition fails with a retriable error, the client looks up its leader again and retries.
 //!
-//! Invariant: every partition of the command is done, failed for good, or still to be sent.
+//! Invariant: every partition in the command has succeeded, has failed permanently, or is still pending.
 //!
-//! Source: KIP-107; Kafka's `DeleteRecordsHandler`, `PartitionLeaderStrategy`. Called by: admin.
+//! Source: Kafka's `DeleteRecordsHandler` and `PartitionLeaderStrategy`; KIP-107.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -16,7 +16,7 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::time::Duration;
 
-/// A DeleteRecords with its progress.
+/// A DeleteRecords command and its progress.
 #[derive(Clone, Debug)]
 pub(super) struct RecordDeletion {
     remaining: Vec<(NamedPartition, Option<Offset>)>,
@@ -24,12 +24,12 @@ pub(super) struct RecordDeletion {
     timeout: Duration,
 }
 
-/// The errors of an answer.
+/// The errors found in one response.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DeletionErrors {
-    /// The first error that is retried.
+    /// The first retriable error.
     pub(super) retriable: Option<ErrorCode>,
-    /// The first error that is not.
+    /// The first non-retriable error.
     pub(super) fatal: Option<ErrorCode>,
 }
 
@@ -45,7 +45,7 @@ impl RecordDeletion {
         Self { remaining: request.partitions, leaders: SortedMap::new(), timeout: request.timeout }
     }
 
-    /// The next request, and its broker; `None` if any broker can answer.
+    /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
     pub(super) fn next(&self) -> (Option<BrokerId>, Request) {
         match self.leaders.first_key_value() {
             Some((leader, items)) => {
@@ -63,7 +63,7 @@ impl RecordDeletion {
         self.leaders.clear();
     }
 
-    /// Whether any leader is known.
+    /// Returns whether any known leader has yet to respond.
     pub(super) fn has_leaders(&self) -> bool {
         !self.leaders.is_empty()
     }
@@ -72,7 +72,7 @@ impl RecordDeletion {
         self.remaining.is_empty()
     }
 
-    /// Notes the leaders of the remaining partitions.
+    /// Groups the remaining partitions by the leaders listed in a Metadata response.
     pub(super) fn apply_leaders(&mut self, response: &MetadataResponse) -> DeletionErrors {
         let mut errors = DeletionErrors::default();
         for item in &self.remaining {
@@ -87,16 +87,16 @@ impl RecordDeletion {
         errors
     }
 
-    /// Notes the answer of a leader.
+    /// Handles a leader's DeleteRecords response.
     pub(super) fn apply_deleted(&mut self, response: &DeleteRecordsResponse) -> DeletionErrors {
         let mut errors = DeletionErrors::default();
-        // One leader gets its request after the other; this was the first.
+        // Leaders are contacted one at a time, so this response comes from the first leader in the map.
         self.leaders.pop_first();
         for (named, result) in &response.partitions {
             if let Err(code) = result {
                 errors.note(*code);
             }
-            // What fails for good is done as well: the command goes on with the other partitions.
+            // A partition with a non-retriable error is also finished, and the command continues with the other partitions.
             if result.is_ok() || result.is_err_and(|code| !code.is_retriable()) {
                 self.remaining.retain(|(remaining, _)| remaining != named);
             }

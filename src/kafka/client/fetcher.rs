@@ -1,12 +1,12 @@
-//! A consumer's Fetch requests, and how their answers are decoded into records that wait to be polled.
+//! Builds a consumer's Fetch requests and decodes the responses into buffered records.
 //!
-//! Invariant: the decoded records are exactly those from the position on, in offset order, each once.
+//! Decoding skips control batches. With `read_committed`, decoding also skips the records of aborted transactions.
 //!
-//! Source: Kafka's `FetchCollector` and `CompletedFetch`. Called by: consumer.
+//! Invariant: the buffer contains each visible record at or after the position exactly once, in offset order.
 //!
-//! Kafka differs: it decodes batches when they are polled; here they are decoded when they arrive.
+//! Source: Kafka's `FetchCollector` and `CompletedFetch`.
 //!
-//! Control batches are skipped, and with `read_committed` the records of aborted transactions.
+//! Kafka differs: it decodes batches during a poll, whereas the simulator decodes them when the response arrives.
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -26,17 +26,19 @@ use tribunal_model::time::{Instant, Trail};
 /// A partition in a Fetch request.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RequestedPartition {
-    /// Its number in the consumer.
+    /// The consumer's local ID for the partition.
     pub(super) number: u32,
     pub(super) partition: TopicPartition,
     /// The fetch offset.
     pub(super) from: Offset,
 }
 
-/// The Fetch request for all partitions that are read from `broker`, beginning with the one numbered `first`.
+/// Builds the Fetch request for all partitions that the consumer reads from `broker`, starting with the partition whose local ID is
+/// `first`.
 ///
 /// # Panics
-/// If there is none: the consumer checks first.
+///
+/// Panics if the broker has no fetchable partition, which the caller must check first.
 pub(super) fn request(
     assigned: &SortedMap<u32, AssignedPartition>,
     first: u32,
@@ -58,17 +60,18 @@ pub(super) fn request(
         wanted.push(RequestedPartition { number: *number, partition, from: position.offset });
         partitions.push(FetchPartition {
             partition,
-            // A broker with another leader epoch rejects the request: one of the two has outdated metadata (KIP-320).
+            // The broker rejects the request if its leader epoch differs, because either the broker or the consumer then has stale
+            // metadata (KIP-320).
             current_leader_epoch: Some(leader.epoch).filter(|_| sends_epoch),
             fetch_offset: position.offset,
-            // This field is for followers, whose logs have to match the leader's (KIP-595). A consumer validates its position
-            // with OffsetForLeaderEpoch.
+            // Only followers set `last_fetched_epoch`, which the leader uses to detect log divergence (KIP-595). A consumer
+            // validates its position with OffsetForLeaderEpoch instead.
             last_fetched_epoch: None,
             log_start_offset: Offset::ZERO,
             partition_max_bytes: config.max_partition_fetch_bytes,
         });
     }
-    assert!(!wanted.is_empty(), "a broker is fetched from because a partition is read there");
+    assert!(!wanted.is_empty(), "the broker has at least one fetchable partition");
     let request = FetchRequest {
         rack: config.client_rack.clone(),
         isolation: config.isolation_level,
@@ -81,17 +84,17 @@ pub(super) fn request(
     (wanted, request)
 }
 
-/// How answers are decoded.
+/// Options for decoding Fetch responses.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct DecodingRules {
-    /// Whether checksums are verified (`check.crcs`).
+    /// Whether to verify batch checksums (`check.crcs`).
     pub(super) check_crcs: bool,
-    /// Whether the application needs the records' values and headers.
+    /// Whether the application needs record values and headers.
     pub(super) keeps_values: bool,
 }
 
-/// Decodes the answer for one partition, from offset `from` on; `None` if it has no batches. Nothing after a corrupt batch is
-/// decoded.
+/// Decodes the fetched records of one partition, starting at offset `from` and stopping at the first corrupt batch. Returns `None`
+/// if the response contains no batches.
 pub(super) fn read(from: Offset, fetched: &FetchedPartition, arrived: Trail, reading: DecodingRules) -> Option<Buffer> {
     let (mut records, mut bodies) = (Vec::new(), Vec::new());
     let mut end = None;
@@ -106,37 +109,39 @@ pub(super) fn read(from: Offset, fetched: &FetchedPartition, arrived: Trail, rea
             }
         }
     }
-    // A batch may end below the position: the leader returns whole batches.
+    // The leader returns whole batches, so a batch can end before the position.
     let end = end.map(|(last, epoch)| (last.next().max(from), epoch));
     let (records, bodies) = (VecDeque::from(records), VecDeque::from(bodies));
-    // Without any batch before the corrupt one, the buffer is kept to report the error.
+    // If the first batch is corrupt, return an empty buffer so that the error is still reported.
     let end = end.or(is_damaged.then_some((from, LeaderEpoch::ZERO)))?;
     Some(Buffer { records, bodies, end, high_watermark: fetched.high_watermark, is_damaged, arrived })
 }
 
-/// The aborted transactions of an answer, with `read_committed`.
+/// Tracks the aborted transactions in a Fetch response for a `read_committed` consumer.
 ///
-/// Source: `CompletedFetch.consumeAbortedTransactionsUpTo`.
+/// Source: Kafka's `CompletedFetch.consumeAbortedTransactionsUpTo`.
 struct Aborted {
-    /// In the order of their first offsets.
+    /// The aborted transactions that decoding has not reached yet, sorted by first offset.
     begins: VecDeque<(ProducerId, Offset)>,
-    /// The producers whose records are aborted at the present place.
+    /// The producers that have an aborted transaction in progress at the current offset.
     open: SortedSet<ProducerId>,
 }
 
 impl Aborted {
-    /// Whether the application must not see this batch. To be asked of every batch, in order.
+    /// Returns whether the batch must be hidden from the application. The caller must pass every batch to this method, in offset
+    /// order.
     fn hides(&mut self, header: &BatchHeader) -> bool {
         while let Some((producer, _)) = self.begins.pop_front_if(|(_, first)| *first <= header.last_offset()) {
             self.open.insert(producer);
         }
         let Some(producer) = header.producer_id else { return false };
-        // The marker ends the transaction. The next one of the same producer has an entry of its own if it was aborted.
+        // A control batch ends the producer's transaction. If the producer's next transaction was also aborted, it has a separate
+        // entry in the list.
         if header.attributes.is_control() { self.open.remove(&producer) } else { self.open.contains(&producer) }
     }
 }
 
-/// Decodes one batch and adds its records from `from` on. Returns its last offset and its leader epoch.
+/// Decodes one batch and appends its records at or after offset `from`. Returns the batch's last offset and leader epoch.
 fn read_batch(
     bytes: &Bytes,
     from: Offset,
@@ -151,7 +156,7 @@ fn read_batch(
     if !header.attributes.is_control() && !is_hidden {
         let bytes = &*unpack(&header, bytes)?;
         each_record(&header, bytes, |raw| {
-            // The leader returns whole batches, so the first one may begin before the position.
+            // The leader returns whole batches, so the first batch can start before the position.
             if raw.offset >= from {
                 records.push(ReadRecord {
                     offset: raw.offset,

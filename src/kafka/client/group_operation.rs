@@ -1,12 +1,12 @@
-//! An admin's operation on a group: which broker to send what, step by step.
+//! Runs an admin operation on a consumer group as a sequence of requests.
 //!
-//! The request goes to the group's coordinator, which is looked up first (FindCoordinator), and again if it answers that it is
-//! not the coordinator. A reset of offsets also looks up the target offsets (Metadata, then ListOffsets of the leaders), limits
-//! them to the log, and commits them without a member id (generation -1), which a coordinator accepts only while the group is
-//! empty. A list of groups asks every broker.
+//! The admin client looks up the group coordinator with FindCoordinator, and repeats the lookup if that broker responds that it is
+//! not the coordinator. To reset offsets, the client finds the target offsets with Metadata and ListOffsets requests and clamps
+//! them to the log's range. The client then commits the offsets with generation -1 and no member ID, which the coordinator accepts
+//! only while the group is empty. To list groups, the client queries every broker.
 //!
-//! Source: Kafka's `CoordinatorStrategy`, `DescribeConsumerGroupsHandler` (which asks by KIP-848 first),
-//! `AlterConsumerGroupOffsets`, and what `kafka-consumer-groups --reset-offsets` does with them. Called by: admin.
+//! Source: Kafka's `CoordinatorStrategy`, `DescribeConsumerGroupsHandler` (which tries the KIP-848 API first),
+//! `AlterConsumerGroupOffsets` and `kafka-consumer-groups --reset-offsets`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,40 +23,40 @@ use tribunal_model::protocol::{
     OffsetFetchResponse, OffsetSpec, OffsetToCommit, Request, Response,
 };
 
-/// A group operation with its progress.
+/// A group operation and its progress.
 #[derive(Clone, Debug)]
 pub(super) struct GroupOperation {
     order: GroupOrder,
     coordinator: Option<BrokerId>,
-    /// The group uses the classic protocol.
+    /// Whether the group uses the classic protocol.
     is_classic: bool,
-    /// The partitions that it concerns, once they are looked up.
+    /// The partitions that the operation affects, or `None` until they have been looked up.
     partitions: Option<Vec<PartitionOffsets>>,
-    /// The ListOffsets requests still to be sent.
+    /// The ListOffsets requests that have not been sent yet.
     look_ups: VecDeque<LookUp>,
-    /// The brokers that have not listed their groups yet, once they are looked up.
+    /// The brokers that have not listed their groups yet, or `None` until the brokers have been looked up.
     brokers: Option<VecDeque<BrokerId>>,
 }
 
-/// What follows an answer.
+/// The action that the admin client takes after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum NextStep {
     /// Send the next request.
     Continue,
-    /// Retry after a back-off.
+    /// Retry the operation after a backoff.
     Retry(ErrorCode),
-    /// The operation has ended.
+    /// The operation has completed, possibly with an error.
     Done(Option<ErrorCode>),
 }
 
-/// A partition with the offsets that were looked up.
+/// A partition and the offsets that have been looked up for it.
 #[derive(Clone, Debug)]
 struct PartitionOffsets {
     named: NamedPartition,
     partition: TopicPartition,
     leader: BrokerId,
     epoch: LeaderEpoch,
-    /// The results so far, by what was looked for.
+    /// The offsets found so far, each paired with the query that returned it.
     found: Vec<(OffsetSpec, Option<Offset>)>,
 }
 
@@ -74,7 +74,7 @@ impl GroupOperation {
         Self { order, coordinator: None, is_classic: false, partitions, look_ups: VecDeque::new(), brokers: None }
     }
 
-    /// The API that the operation counts as.
+    /// Returns the API key under which the operation is reported.
     pub(super) fn api(&self) -> ApiKey {
         match &self.order {
             GroupOrder::List => ApiKey::ListGroups,
@@ -87,7 +87,7 @@ impl GroupOperation {
         }
     }
 
-    /// The next request, and its broker; `None` if any broker can answer.
+    /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
     pub(super) fn next(&self) -> (Option<BrokerId>, Request) {
         if self.order.topic().is_some() && self.partitions.is_none() {
             let topics = self.order.topic().map(str::to_owned).into_iter().collect();
@@ -109,7 +109,7 @@ impl GroupOperation {
         (self.coordinator, request)
     }
 
-    /// The rows of an answer to a query; none for the look-ups before it.
+    /// Returns the output rows for a query response. Responses to the preceding lookups produce no rows.
     pub(super) fn rows(&self, response: &Response) -> Vec<String> {
         match (&self.order, response) {
             (GroupOrder::ListOffsets(..), Response::ListOffsets(response)) => {
@@ -127,7 +127,7 @@ impl GroupOperation {
         }
     }
 
-    /// Handles an answer.
+    /// Handles a response and returns the next action.
     pub(super) fn apply(&mut self, response: &Response) -> NextStep {
         match response {
             Response::Metadata(response) => self.apply_metadata(response),
@@ -142,7 +142,8 @@ impl GroupOperation {
             },
             Response::ConsumerGroupDescribe(response) => {
                 match response.groups.first().and_then(|(_, result)| result.as_ref().err()) {
-                    // The group is not of the consumer protocol. Whether it exists at all is the answer to DescribeGroups.
+                    // The group does not use the consumer protocol, so fall back to DescribeGroups, which also shows whether the
+                    // group exists.
                     Some(ErrorCode::GroupIdNotFound) => {
                         self.is_classic = true;
                         NextStep::Continue
@@ -162,7 +163,7 @@ impl GroupOperation {
         }
     }
 
-    /// A broker was lost, or was the wrong one: everything is looked up again.
+    /// Clears all lookup results after a disconnection or after a request reached the wrong broker.
     pub(super) fn reset(&mut self) {
         self.coordinator = None;
         self.look_ups.clear();
@@ -170,7 +171,7 @@ impl GroupOperation {
         self.brokers = None;
     }
 
-    /// Ends the operation, unless the error is retried.
+    /// Completes the operation, unless the error is retriable.
     fn finish(&mut self, code: Option<ErrorCode>) -> NextStep {
         match code {
             Some(code) => Self::on_error(code),
@@ -179,8 +180,8 @@ impl GroupOperation {
     }
 
     fn on_error(code: ErrorCode) -> NextStep {
-        // A client would wait for a topic that may still be created; an operator who names one wants to know that it does not
-        // exist.
+        // A producer or consumer would wait for an unknown topic to be created, but an operator wants to know immediately that the
+        // topic does not exist.
         let is_answer = !code.is_retriable() || code == ErrorCode::UnknownTopicOrPartition;
         if is_answer { NextStep::Done(Some(code)) } else { NextStep::Retry(code) }
     }
@@ -204,7 +205,7 @@ impl GroupOperation {
             .iter()
             .filter(|known| partition_wanted.is_none_or(|partition_wanted| partition_wanted == known.partition))
         {
-            // Only the leader can list offsets; the election may be over soon.
+            // Only the leader can list offsets, so retry until a leader has been elected.
             let Some(leader) = known.leader else { return NextStep::Retry(ErrorCode::LeaderNotAvailable) };
             let named = NamedPartition { topic: metadata.name.clone(), partition: known.partition };
             let partition = TopicPartition::new(metadata.id, known.partition);
@@ -238,7 +239,7 @@ impl GroupOperation {
 
     fn apply_listed(&mut self, response: &ListOffsetsResponse) -> NextStep {
         if let Some(code) = response.partitions.iter().find_map(|listed| listed.error) {
-            // The leader has changed since the metadata request, which is therefore repeated.
+            // The leader has changed since the Metadata request, so look up the leaders again.
             return if code.is_retriable() || code == ErrorCode::FencedLeaderEpoch {
                 NextStep::Retry(code)
             } else {
@@ -255,7 +256,7 @@ impl GroupOperation {
         if is_complete { NextStep::Done(None) } else { NextStep::Continue }
     }
 
-    /// The request for the coordinator.
+    /// Builds the request to send to the group coordinator.
     fn coordinator_request(&self, group: &GroupId) -> Request {
         let groups = vec![Arc::clone(group)];
         let known = self.partitions.iter().flatten();
@@ -266,7 +267,7 @@ impl GroupOperation {
             }
             GroupOrder::FetchOffsets(_) => {
                 let group = Arc::clone(group);
-                // An operator wants to see what is committed now, also while a transaction is open
+                // An operator wants the currently committed offsets, even while a transaction is open
                 // (`ListConsumerGroupOffsetsOptions`).
                 OffsetFetchRequest { group, member: None, partitions: None, require_stable: false }.into()
             }
@@ -279,7 +280,8 @@ impl GroupOperation {
                 let partitions = known.map(|known| OffsetToCommit {
                     partition: known.named.clone(),
                     offset: known.target(*to),
-                    // An offset that an operator chooses was not read by any consumer, so there is no epoch to validate it with.
+                    // The offset comes from an operator rather than from a consumed record, so it has no leader epoch for
+                    // validation.
                     leader_epoch: None,
                     metadata: String::new(),
                 });
@@ -296,7 +298,8 @@ impl PartitionOffsets {
         self.found.iter().find(|(spec, _)| *spec == partition_wanted).and_then(|(_, offset)| *offset)
     }
 
-    /// The offset to commit: within the log, and the log end if no record is as new as the timestamp.
+    /// Returns the offset to commit, clamped to the log's range. If no record is at or after the target timestamp, returns the log
+    /// end offset.
     fn target(&self, to: SeekTo) -> Offset {
         let finish = self.found(OffsetSpec::Latest).unwrap_or(Offset::ZERO);
         match to {
@@ -308,7 +311,7 @@ impl PartitionOffsets {
     }
 }
 
-/// What ListOffsets has to look up for the operation.
+/// Returns the ListOffsets queries that the operation needs.
 fn specs(order: &GroupOrder) -> Vec<OffsetSpec> {
     match order {
         GroupOrder::Reset { to: SeekTo::Beginning, .. } => vec![OffsetSpec::Earliest],
@@ -328,7 +331,7 @@ fn specs(order: &GroupOrder) -> Vec<OffsetSpec> {
     }
 }
 
-/// The rows of an answer, as `kafka-consumer-groups.sh` prints them; none for the look-ups before it, for a change, or for an error.
+/// Formats a response like the output of `kafka-consumer-groups.sh`. Returns no rows for a lookup, a change or an error.
 fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::ListGroups(response) if response.error.is_none() => groups(response),

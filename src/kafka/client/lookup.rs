@@ -1,7 +1,7 @@
-//! A consumer's queries about offsets: where to start (ListOffsets), and whether what it has read is still in the log
-//! (OffsetForLeaderEpoch). One request of each kind per leader, with all partitions that need one.
+//! A consumer's offset lookups. ListOffsets finds the offset at which to start, and OffsetForLeaderEpoch checks that the consumed
+//! records are still in the leader's log. The consumer batches all lookups of the same kind for one leader into a single request.
 //!
-//! Source: Kafka's `OffsetFetcher`; KIP-79, KIP-207, KIP-320. Called by: consumer.
+//! Source: Kafka's `OffsetFetcher`; KIP-79, KIP-207, KIP-320.
 
 use super::position::{AssignedPartition, FetchPosition, FetchState};
 use tribunal_model::config::IsolationLevel;
@@ -13,26 +13,26 @@ use tribunal_model::protocol::{
     OffsetForLeaderPartition, OffsetSpec, Request,
 };
 
-/// A partition in such a request.
+/// A partition in a ListOffsets or OffsetForLeaderEpoch request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LookedUp {
-    /// Its number in the consumer.
+    /// The consumer's local ID for the partition.
     pub(super) number: u32,
     pub(super) partition: TopicPartition,
     pub(super) query: OffsetQuery,
 }
 
-/// A query about one partition.
+/// An offset lookup for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum OffsetQuery {
-    /// Where to start reading.
+    /// Looks up the offset at which to start consuming.
     Begin(OffsetSpec, PositionReason),
-    /// Where the leader epoch of the last record read ends (KIP-320).
+    /// Looks up the end offset of the last consumed record's leader epoch (KIP-320).
     Validate(FetchPosition),
 }
 
 impl OffsetQuery {
-    /// The query that a partition needs now.
+    /// Returns the lookup that the partition currently needs, if any.
     pub(super) fn of(assigned: &AssignedPartition) -> Option<Self> {
         match assigned.state {
             FetchState::Resetting { spec, why } => Some(Self::Begin(spec, why)),
@@ -46,10 +46,11 @@ impl OffsetQuery {
     }
 }
 
-/// The request for queries of the same kind, each with the partition's leader.
+/// Builds one request from lookups of the same kind, each paired with its partition's leader.
 ///
 /// # Panics
-/// If a position to validate has no epoch: such positions are not validated.
+///
+/// Panics if a position to validate has no leader epoch, because such positions are never validated.
 pub(super) fn request(items: &[(LookedUp, LeaderIdAndEpoch)], isolation: IsolationLevel) -> Request {
     let mut begins = Vec::new();
     let mut ends = Vec::new();
@@ -57,7 +58,7 @@ pub(super) fn request(items: &[(LookedUp, LeaderIdAndEpoch)], isolation: Isolati
         let (partition, current_leader_epoch) = (item.partition, Some(known.epoch));
         match item.query {
             OffsetQuery::Begin(spec, _) => {
-                // With `read_committed` the log ends where the first open transaction begins.
+                // For a `read_committed` consumer, the log ends at the last stable offset, where the first open transaction begins.
                 let spec = match spec {
                     OffsetSpec::Latest if isolation == IsolationLevel::ReadCommitted => OffsetSpec::LastStable,
                     OffsetSpec::Timestamp(at) if isolation == IsolationLevel::ReadCommitted => OffsetSpec::StableTimestamp(at),
@@ -74,14 +75,14 @@ pub(super) fn request(items: &[(LookedUp, LeaderIdAndEpoch)], isolation: Isolati
     if ends.is_empty() {
         ListOffsetsRequest { partitions: begins }.into()
     } else {
-        assert!(begins.is_empty(), "one request has queries of one kind");
+        assert!(begins.is_empty(), "all lookups in a request are of the same kind");
         OffsetForLeaderEpochRequest { partitions: ends }.into()
     }
 }
 
-/// Starts reading at the offset that was looked up. Returns false if the answer has none.
+/// Sets the position to the offset in a ListOffsets response. Returns `false` if the response contains no offset.
 ///
-/// As in Kafka, the position has no epoch, so that it is not validated before a record was read.
+/// As in Kafka, the new position has no leader epoch, so it is not validated until a record has been consumed.
 pub(super) fn apply_listed(
     assigned: &mut AssignedPartition,
     spec: OffsetSpec,
@@ -90,13 +91,13 @@ pub(super) fn apply_listed(
     leader: Option<LeaderIdAndEpoch>,
     cx: &mut Context<'_>,
 ) -> bool {
-    // The position was set in another way while the request was in flight.
+    // Ignore the response if the position changed while the request was in flight.
     if assigned.state != (FetchState::Resetting { spec, why }) {
         return true;
     }
     match (listed.offset, spec) {
         (Some(offset), _) => assigned.seek(FetchPosition { offset, offset_epoch: None, leader }, why, cx),
-        // No record is as new as the timestamp: start with the next one that is written.
+        // No record is at or after the timestamp, so start at the end of the log.
         (None, OffsetSpec::Timestamp(_) | OffsetSpec::StableTimestamp(_)) => {
             assigned.state = FetchState::Resetting { spec: OffsetSpec::Latest, why }
         }

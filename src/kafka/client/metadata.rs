@@ -1,16 +1,16 @@
-//! A client's metadata: the brokers, and for each partition of its topics the leader with its epoch.
+//! A client's cached view of the cluster, which lists the brokers and the leader and leader epoch of each partition that the client
+//! uses.
 //!
-//! It is requested at the start, after an error that means it is stale, and when it is older than `metadata.max.age.ms`; from the
-//! least loaded known broker. If no known broker is available, the client starts again with the bootstrap brokers (KIP-899).
+//! A client requests metadata at startup, after an error that indicates stale metadata, and when the cache is older than
+//! `metadata.max.age.ms`. The request goes to the least loaded known broker. If no known broker is available, the client falls back
+//! to the bootstrap brokers (KIP-899).
 //!
-//! Invariant: as long as a topic id is the same, the known leader epoch of a partition never decreases (KIP-320): an answer from
-//! a broker that lags behind changes nothing.
+//! Invariant: the cached leader epoch of a partition never decreases while its topic ID stays the same (KIP-320). A response from a
+//! lagging broker therefore cannot overwrite newer metadata.
 //!
 //! Source: Kafka's `Metadata` and `NetworkClient.DefaultMetadataUpdater`; KIP-320, KIP-516, KIP-899, KIP-951.
 //!
-//! Called by: producer, consumer and admin, after every input.
-//!
-//! Not modelled: removal of unused topics (`metadata.max.idle.ms`).
+//! This module does not model the expiry of unused topics (`metadata.max.idle.ms`).
 
 use super::backoff::{Backoff, Reason};
 use super::connection::{ClientTimer, Connections};
@@ -22,22 +22,22 @@ use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, PartitionIndex, Topi
 use tribunal_model::protocol::{LeaderIdAndEpoch, MetadataPartition, MetadataRequest, MetadataResponse, MetadataTopic};
 use tribunal_model::time::{Duration, Instant, Timers};
 
-/// The configuration of a client's metadata.
+/// The configuration of a client's metadata cache.
 #[derive(Clone, Debug)]
 pub(super) struct MetadataSetup {
-    /// `bootstrap.servers`.
+    /// The value of `bootstrap.servers`.
     pub(super) bootstrap: Vec<BrokerId>,
     pub(super) topics: Vec<String>,
-    /// `metadata.max.age.ms`.
+    /// The value of `metadata.max.age.ms`.
     pub(super) max_age: Duration,
-    /// The back-off between two requests.
+    /// The backoff between metadata requests.
     pub(super) backoff: Backoff,
-    /// Whether the broker may create the topics (`allow.auto.create.topics`).
+    /// Whether a metadata request may cause the broker to create missing topics (`allow.auto.create.topics`).
     pub(super) may_create: bool,
-    /// Whether the client distinguishes a topic from a later one of the same name (KIP-516). If not, it ignores the leader epochs
-    /// of the new topic until they exceed those of the old one.
+    /// Whether the client uses topic IDs to detect that a topic was recreated (KIP-516). Without topic IDs, the client ignores the
+    /// new topic's leader epochs until they exceed those of the deleted topic.
     pub(super) tracks_topic_ids: bool,
-    /// Whether the client has other requests under way while it waits for a topic that was deleted.
+    /// Whether the client keeps sending other requests while it waits for a deleted topic to reappear.
     pub(super) is_busy_without_topic: bool,
 }
 
@@ -47,15 +47,15 @@ struct KnownPartition {
     epoch: Option<LeaderEpoch>,
 }
 
-/// A requested topic; without an id until the first answer about it.
+/// A topic that the client requests metadata for. The topic ID is unknown until a response describes the topic.
 #[derive(Clone, Debug)]
 struct KnownTopic {
     name: String,
     id: Option<TopicId>,
     partitions: Vec<KnownPartition>,
-    /// The last answer said that the topic does not exist.
+    /// Whether the last response reported that the topic does not exist.
     is_deleted: bool,
-    /// A broker said that the name is not valid, or that this client may not know about the topic.
+    /// The error returned if the topic name is invalid or the client is not authorized to describe the topic.
     refusal: Option<ErrorCode>,
 }
 
@@ -73,7 +73,8 @@ pub(super) struct Metadata {
     version: u32,
     needs_update: bool,
     is_in_flight: bool,
-    /// Consecutive answers without news, and failures: the next request backs off accordingly.
+    /// The number of consecutive requests that failed or returned nothing new, which determines the backoff before the next
+    /// request.
     equivalent_responses: u32,
     next_allowed: Instant,
     last_update: Option<Instant>,
@@ -101,14 +102,15 @@ impl Metadata {
         }
     }
 
-    /// The index of a topic, which is added if it is not requested yet.
+    /// Returns the index of a topic, adding the topic to the requested set if necessary.
     pub(super) fn topic_index(&mut self, name: &str) -> usize {
         if let Some(index) = self.topics.iter().position(|topic| topic.name == name) {
             return index;
         }
         self.topics.push(KnownTopic::unknown(name.to_owned()));
         self.needs_update = true;
-        // Kafka differs: there the request for a new topic does not wait for the back-off (`Metadata.requestUpdateForNewTopics`).
+        // Kafka differs: it requests metadata for a new topic without waiting for the backoff
+        // (`Metadata.requestUpdateForNewTopics`).
         self.equivalent_responses = 0;
         self.topics.len() - 1
     }
@@ -117,29 +119,29 @@ impl Metadata {
         self.topics.len()
     }
 
-    /// Whether to request all topics or only the added ones.
+    /// Sets whether to request metadata for all topics or only for the topics that were added explicitly.
     pub(super) fn set_all_topics(&mut self, needs_all_topics: bool) {
         self.needs_update |= needs_all_topics && !self.needs_all_topics;
         self.needs_all_topics = needs_all_topics;
     }
 
-    /// The number of answers so far.
+    /// Returns the metadata version, which is the number of responses applied so far.
     pub(super) fn version(&self) -> u32 {
         self.version
     }
 
-    /// Whether a request is due or in flight.
+    /// Returns whether a metadata request is due or in flight.
     pub(super) fn is_waiting(&self) -> bool {
         self.needs_update || self.is_in_flight
     }
 
-    /// The existing topics with their numbers of partitions.
+    /// Returns the name and partition count of each existing topic.
     pub(super) fn existing(&self) -> impl Iterator<Item = (&str, usize)> {
         let existing = self.topics.iter().filter(|topic| topic.id.is_some() && !topic.is_deleted);
         existing.map(|topic| (topic.name.as_str(), topic.partitions.len()))
     }
 
-    /// The topics that do not exist, by the last answer.
+    /// Returns the topics that the last response reported as nonexistent.
     pub(super) fn missing(&self) -> impl Iterator<Item = &str> {
         self.topics.iter().filter(|topic| topic.is_deleted).map(|topic| topic.name.as_str())
     }
@@ -148,27 +150,27 @@ impl Metadata {
         self.topics.get(index).map(|topic| topic.name.as_str())
     }
 
-    /// The name of the topic with this id, if known.
+    /// Returns the name of the topic with the given ID, if known.
     pub(super) fn name_of(&self, id: TopicId) -> Option<&str> {
         self.topics.iter().find(|topic| topic.id == Some(id)).map(|topic| topic.name.as_str())
     }
 
-    /// The id of the topic with this name, if known.
+    /// Returns the ID of the topic with the given name, if known.
     pub(super) fn id_of(&self, name: &str) -> Option<TopicId> {
         self.topics.iter().find(|topic| topic.name == name)?.id
     }
 
-    /// Whether the last answer listed this broker.
+    /// Returns whether the last response listed the given broker.
     pub(super) fn has_broker(&self, broker: BrokerId) -> bool {
         self.brokers.contains(broker)
     }
 
-    /// The metadata is, or may be, stale.
+    /// Marks the metadata as possibly stale, which triggers a refresh.
     pub(super) fn request_update(&mut self) {
         self.needs_update = true;
     }
 
-    /// Sends a request if one is due, and otherwise sets the timer for the next one.
+    /// Sends a metadata request if a refresh is due, or sets the timer for the next refresh.
     pub(super) fn refresh_if_due<W>(
         &mut self,
         tag: W,
@@ -181,8 +183,7 @@ impl Metadata {
         }
         let now = cx.mono();
         let too_old = self.last_update.map_or(Instant::ZERO, |last_update| last_update.plus(self.max_age));
-        // Even an urgent request waits for the back-off, so that a partition without a leader does not cause one request after
-        // the other.
+        // Even an urgent refresh waits for the backoff, so that a leaderless partition does not cause a flood of requests.
         let due_at = if self.needs_update { self.next_allowed } else { too_old.max(self.next_allowed) };
         if now < due_at {
             if timers.due(&ClientTimer::Metadata) != Some(due_at) {
@@ -192,7 +193,7 @@ impl Metadata {
         }
         timers.cancel(ClientTimer::Metadata);
         let broker = self.least_loaded_broker(connections, cx);
-        // A request for all topics names none, so that the broker does not create a deleted topic again.
+        // A request for all topics lists no topic names, so that the broker does not recreate a deleted topic.
         let named = self.topics.iter().filter(|_| !self.needs_all_topics);
         let topics = named.map(|topic| topic.name.clone()).collect();
         self.is_in_flight = true;
@@ -200,26 +201,28 @@ impl Metadata {
         connections.send(broker, request.into(), tag, timers, cx);
     }
 
-    /// The least loaded broker, for requests that any broker can answer; chosen at random among equals. If none is available, the
-    /// client starts again with the bootstrap brokers (KIP-899).
+    /// Returns the least loaded broker for a request that any broker can handle, breaking ties randomly. If no known broker is
+    /// available, the client falls back to the bootstrap brokers (KIP-899).
     pub(super) fn least_loaded_broker<W>(&mut self, connections: &Connections<W>, cx: &mut Context<'_>) -> BrokerId {
         let mut candidates = connections.least_loaded(self.brokers);
         if candidates.is_empty() {
             self.rebootstrap();
             candidates = connections.least_loaded(self.bootstrap);
         }
-        // Kafka differs: there the request waits until the back-off of a broker is over; here it is sent in spite of it.
+        // Kafka differs: it waits for a broker's reconnect backoff to expire. If all brokers are backing off, the simulated client
+        // sends the request anyway.
         if candidates.is_empty() {
             candidates = self.bootstrap.iter().collect();
         }
         let index = cx.choose(ChoiceKind::Bootstrap, Subject::of(cx.process()), Odds::one_of(candidates.len()));
         let chosen = usize::try_from(index).ok().and_then(|index| candidates.get(index));
-        *chosen.expect("a client has at least one bootstrap broker, and a choice is within its odds")
+        *chosen.expect("there is at least one bootstrap broker, and the random index is in range")
     }
 
-    /// Forgets brokers and leaders. The leader epochs are kept, so that older answers are still ignored.
+    /// Clears the known brokers and leaders. Leader epochs are kept, so that stale responses are still ignored.
     ///
-    /// Kafka differs: the numbers of partitions are kept, too, so that a producer goes on to partition and queue its records.
+    /// Kafka differs: the simulator also keeps the partition counts, so that a producer can continue to partition and queue
+    /// records.
     fn rebootstrap(&mut self) {
         self.brokers = self.bootstrap;
         self.needs_update = true;
@@ -228,7 +231,7 @@ impl Metadata {
         }
     }
 
-    /// The request was lost.
+    /// Schedules a retry after a metadata request was lost.
     pub(super) fn lost(&mut self, cx: &mut Context<'_>) {
         self.is_in_flight = false;
         self.needs_update = true;
@@ -236,11 +239,12 @@ impl Metadata {
         self.schedule_next_update(cx);
     }
 
-    /// Applies an answer.
+    /// Applies a Metadata response to the cache.
     pub(super) fn apply(&mut self, from: BrokerId, response: &MetadataResponse, cx: &mut Context<'_>) {
         self.is_in_flight = false;
         if response.brokers.is_empty() {
-            // A broker that has just started knows no brokers yet: its answer would make the client forget the cluster.
+            // Ignore an empty broker list, which a newly started broker can return, because applying it would make the client
+            // forget the cluster.
             self.needs_update = true;
             self.equivalent_responses = self.equivalent_responses.saturating_add(1);
             self.schedule_next_update(cx);
@@ -251,7 +255,7 @@ impl Metadata {
         self.last_update = Some(cx.mono());
         self.version = self.version.wrapping_add(1);
         let is_listed = |name: &str| response.topics.iter().any(|received| received.name == name && received.error.is_none());
-        // An answer about all topics leaves out those that are deleted.
+        // A response for all topics omits the topics that have been deleted.
         if self.needs_all_topics {
             self.topics.iter_mut().for_each(|topic| topic.is_deleted = !is_listed(&topic.name));
         }
@@ -265,7 +269,8 @@ impl Metadata {
             let Some(topic) = self.topics.iter_mut().find(|topic| topic.name == received.name) else { continue };
             is_new |= topic.apply(received, self.tracks_topic_ids);
             known += u32::from(received.error.is_none());
-            // An error may pass soon (a topic that is being created, a partition without a leader). An invalid name never will.
+            // Refresh again after a transient error, such as a topic being created or a leaderless partition. An invalid topic name
+            // is a permanent error.
             let is_partial = received.error.is_some() || received.partitions.iter().any(|partition| partition.error.is_some());
             self.needs_update |= is_partial && topic.refusal != Some(ErrorCode::InvalidTopicException);
         }
@@ -280,9 +285,12 @@ impl Metadata {
 
     fn schedule_next_update(&mut self, cx: &mut Context<'_>) {
         let failures = self.equivalent_responses.max(1);
-        // Kafka draws the jitter again whenever the client looks whether a request is due. A consumer looks at every answer, and it goes
-        // on to commit while its topic is gone: the shortest wait wins. A producer looks when its wait is over.
-        // Kafka differs: there it is so in every wait. It decides something only here: who finds first a topic that is made again.
+        // Kafka recomputes the jitter each time a client checks whether a refresh is due. A producer checks only when its backoff
+        // expires. A consumer checks on every response and keeps committing while its topic is deleted, so it effectively gets the
+        // shortest possible backoff.
+        //
+        // Kafka differs: the repeated jitter affects every metadata backoff. The simulator models the effect only for deleted
+        // topics, where it determines which client first discovers the recreated topic.
         let is_topic_gone = self.topics.iter().any(|topic| topic.id.is_some() && topic.is_deleted);
         let wait = if self.is_busy_without_topic && is_topic_gone {
             self.backoff.shortest_after(failures)
@@ -292,13 +300,13 @@ impl Metadata {
         self.next_allowed = cx.mono().plus(wait);
     }
 
-    /// Applies the leader that an error response named (KIP-951). Returns whether it was new.
+    /// Applies the leader hint from an error response (KIP-951). Returns whether the hint was newer than the cached leader.
     pub(super) fn advance_leader(&mut self, partition: TopicPartition, received: LeaderIdAndEpoch) -> bool {
         let Some(topic) = self.topics.iter_mut().find(|topic| topic.id == Some(partition.topic)) else { return false };
         let Some(known) = usize::try_from(partition.partition.0).ok().and_then(|index| topic.partitions.get_mut(index)) else {
             return false;
         };
-        // An error may come from a broker that was the leader before the known one.
+        // The hint may come from a former leader with stale metadata, so accept only a higher epoch.
         let is_new = known.epoch.is_none_or(|epoch| received.epoch > epoch);
         if is_new {
             *known = KnownPartition { leader: Some(received.leader), epoch: Some(received.epoch) };
@@ -306,8 +314,9 @@ impl Metadata {
         is_new
     }
 
-    /// A record or a committed offset has this leader epoch: if it is newer than the known one, the metadata is stale. The known leader is
-    /// one of the past then. It may not know the offset, and the consumer would begin anew.
+    /// Records a leader epoch seen in the log or in a committed offset. If that epoch is newer than the cached epoch, the cached
+    /// leader is cleared and the metadata is refreshed. Otherwise a former leader might not have the offset, and the consumer would
+    /// reset its position.
     pub(super) fn note_epoch(&mut self, partition: TopicPartition, epoch: LeaderEpoch) {
         let topic = self.topics.iter_mut().find(|topic| topic.id == Some(partition.topic));
         let index = usize::try_from(partition.partition.0).ok();
@@ -320,32 +329,32 @@ impl Metadata {
         }
     }
 
-    /// Whether any request was answered.
+    /// Returns whether the client has received any metadata yet.
     pub(super) fn is_known(&self) -> bool {
         self.last_update.is_some()
     }
 
-    /// The id of a topic by its index; `None` before it is known.
+    /// Returns the ID of the topic at the given index, or `None` if the ID is not known yet.
     pub(super) fn topic(&self, index: usize) -> Option<TopicId> {
         self.topics.get(index)?.id
     }
 
-    /// The error of the last answer about a topic, if waiting does not help.
+    /// Returns the topic's error from the last response if the error is not transient.
     pub(super) fn refusal(&self, index: usize) -> Option<ErrorCode> {
         self.topics.get(index)?.refusal
     }
 
-    /// Whether the last answer said that the topic does not exist.
+    /// Returns whether the last response reported that the topic does not exist.
     pub(super) fn is_deleted(&self, index: usize) -> bool {
         self.topics.get(index).is_some_and(|topic| topic.is_deleted)
     }
 
-    /// The number of partitions; 0 before it is known.
+    /// Returns the topic's partition count, or 0 if the count is not known yet.
     pub(super) fn partition_count(&self, index: usize) -> usize {
         self.topics.get(index).map_or(0, |topic| topic.partitions.len())
     }
 
-    /// The leader of a partition with its epoch, if known.
+    /// Returns the leader and leader epoch of a partition, if known.
     pub(super) fn leader(&self, index: usize, partition: PartitionIndex) -> Option<LeaderIdAndEpoch> {
         let known = self.topics.get(index)?.partition(partition)?;
         Some(LeaderIdAndEpoch { leader: known.leader?, epoch: known.epoch? })
@@ -361,13 +370,13 @@ impl KnownTopic {
         self.partitions.get(usize::try_from(partition.0).ok()?)
     }
 
-    /// Applies an answer about the topic. Returns whether anything was new.
+    /// Applies the topic's entry in a Metadata response. Returns whether anything changed.
     fn apply(&mut self, received: &MetadataTopic, tracks_topic_ids: bool) -> bool {
         self.is_deleted = received.error == Some(ErrorCode::UnknownTopicOrPartition);
         self.refusal =
             received.error.filter(|code| matches!(code, ErrorCode::InvalidTopicException | ErrorCode::TopicAuthorizationFailed));
         if self.is_deleted {
-            // The epochs are kept: a broker that lags behind may still list the deleted topic.
+            // Keep the leader epochs, because a lagging broker may still list the deleted topic.
             self.partitions.iter_mut().for_each(|partition| partition.leader = None);
         }
         if received.error.is_some() {
@@ -377,12 +386,12 @@ impl KnownTopic {
         if has_new_id {
             self.id = Some(received.id);
             if tracks_topic_ids {
-                // A new topic of the same name: its leader epochs start again at 0 (KIP-516).
+                // The topic was recreated, so its leader epochs restart at 0 (KIP-516).
                 self.partitions.clear();
             }
         }
         let mut is_new = has_new_id;
-        // A topic never loses partitions, so a shorter answer comes from a broker that lags behind.
+        // A topic's partition count never decreases, so a response with fewer partitions comes from a lagging broker.
         if received.partitions.len() > self.partitions.len() {
             self.partitions.resize_with(received.partitions.len(), KnownPartition::default);
             is_new = true;
@@ -398,18 +407,19 @@ impl KnownTopic {
 }
 
 impl KnownPartition {
-    /// Applies an answer about the partition, unless it is older than what is known. Returns whether it was new.
+    /// Applies the partition's entry in a Metadata response, unless the entry is older than the cached metadata. Returns whether
+    /// anything changed.
     fn advance(&mut self, received: &MetadataPartition) -> bool {
-        // The answering broker lags behind (KIP-320).
+        // An older leader epoch means that the responding broker has stale metadata (KIP-320).
         if self.epoch.is_some_and(|known| received.leader_epoch < known) {
             return false;
         }
-        // The epoch is kept without the leader, so that older answers are still recognised.
+        // Keep the epoch even if there is no leader, so that stale responses can still be detected.
         let leader = if received.error == Some(ErrorCode::LeaderNotAvailable) { None } else { received.leader };
         let now = Self { leader, epoch: Some(received.leader_epoch) };
         let is_new = *self != now;
         *self = now;
-        assert!(self.epoch.is_some(), "metadata of a partition has a leader epoch");
+        assert!(self.epoch.is_some(), "partition metadata includes a leader epoch");
         is_new
     }
 }

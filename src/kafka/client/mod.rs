@@ -1,23 +1,32 @@
-//! The clients: producer, consumer and admin, each a process of its own.
+//! The simulated Kafka clients: the producer, the consumer and the admin client. Each client that a scenario declares runs as a
+//! separate process.
 //!
-//! | to understand | read |
+//! A client starts by requesting metadata from a bootstrap broker to discover the partition leaders. A producer batches records by
+//! partition, sends the batches to the leaders, and retries until they are acknowledged or expire. A consumer fetches records from
+//! its position in each assigned partition. In a consumer group, the consumer also receives its assignment from the group
+//! coordinator and commits its offsets there. When a request fails because a leader or coordinator has moved, the client looks up
+//! the new broker and retries after a backoff.
+//!
+//! Invariant: a client learns about the cluster only through broker responses. If a response is lost, the client cannot know
+//! whether its request took effect.
+//!
+//! | Topic | File |
 //! |---|---|
-//! | a send, from the application to its acknowledgement | [`producer`], then `accumulator`, `batch`, `sender` |
-//! | the transactions of a producer | `transaction`, then `sender/transaction` |
-//! | how a partition is chosen for a record | [`partitioner`] |
-//! | how a consumer finds and advances its position | [`consumer`], then `position`, `lookup`, `fetcher` |
-//! | what an application does with the records it polls | [`application`] |
-//! | how a consumer is a member of a group | `membership`, and the group files in [`consumer`] |
-//! | how partitions are assigned to members | [`assignor`] |
-//! | how clients find leaders | `metadata` |
-//! | requests in flight, timeouts, retries | `connection`, `backoff` |
-//! | the clients of a program of the user's | [`service`] |
-//! | the commands of an admin | [`admin`], then `deletion`, `group_operation`, `answer` |
+//! | The path of a record from `send` to its acknowledgment | [`producer`], then `accumulator`, `batch`, `sender` |
+//! | Producer transactions | `transaction`, then `sender/transaction` |
+//! | Choosing the partition for a record | [`partitioner`] |
+//! | Consumer positions and fetching | [`consumer`], then `position`, `lookup`, `fetcher` |
+//! | Processing polled records | [`application`] |
+//! | Consumer group membership | `membership` and the group files in [`consumer`] |
+//! | Assigning partitions to group members | [`assignor`] |
+//! | Leader discovery | `metadata` |
+//! | In-flight requests, timeouts and retries | `connection`, `backoff` |
+//! | Clients used by a user program | [`service`] |
+//! | Admin commands | [`admin`], then `deletion`, `group_operation`, `answer` |
 //!
-//! Invariant: a client knows only what brokers have answered. If an answer is missing, the outcome of the request is unknown.
-//!
-//! Tests: situations in `tests/machines/golden/client`; laws in `tests/machines/properties/producer.rs`,
-//! `tests/machines/properties/consumer.rs`; against Apache Kafka in `tests/machines/partitioner.rs`, `tests/runs/as_kafka.rs`.
+//! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs` and
+//! `tests/machines/properties/consumer.rs`; comparisons with Apache Kafka in `tests/machines/partitioner.rs` and
+//! `tests/runs/as_kafka.rs`.
 
 mod accumulator;
 pub mod admin;

@@ -1,15 +1,18 @@
-//! Chooses the partition of a record: the one that the application names, otherwise by the murmur2 hash of its key, and for a
-//! record without a key the one to which the producer currently sticks.
+//! Chooses the partition for a record. A partition specified by the application takes precedence. Otherwise, a keyed record is
+//! partitioned by the murmur2 hash of its key, and a record without a key goes to the current sticky partition.
 //!
-//! Invariant: the same key and the same number of partitions give the same partition as in any other Kafka client.
+//! The producer stays on the sticky partition until it has appended `batch.size` bytes. The producer then picks a new partition at
+//! random, favoring partitions with shorter queues. To avoid leaving a half-full batch behind, the switch is delayed until the
+//! current batch is full, up to twice `batch.size` (KAFKA-14156). Before Kafka 3.3, the producer switched partitions with every
+//! batch.
 //!
-//! Source: Kafka's `BuiltInPartitioner`, `RoundRobinPartitioner` and `Utils.murmur2`; KIP-480, KIP-794. A producer sticks to a
-//! partition until it has added `batch.size` bytes to it. Then it chooses at random, and partitions with longer queues less
-//! often. So that no half-full batch is left behind, it waits until the batch is full, up to twice the bytes (KAFKA-14156).
-//! Before 3.3 it changed the partition with every batch.
+//! Invariant: for a given key and partition count, the producer chooses the same partition as a real Kafka client with the same
+//! partitioner.
 //!
-//! Not modelled: `partitioner.ignore.keys`, racks, and avoiding partitions whose leader is slow
-//! (`partitioner.availability.timeout.ms`, which is off by default).
+//! Source: Kafka's `BuiltInPartitioner`, `RoundRobinPartitioner` and `Utils.murmur2`; KIP-480, KIP-794.
+//!
+//! This module does not model `partitioner.ignore.keys`, rack awareness or the avoidance of slow leaders
+//! (`partitioner.availability.timeout.ms`, which is disabled by default).
 
 use tribunal_model::choice::{ChoiceKind, Odds, Subject};
 use tribunal_model::config::{Partitioner, StickyPartitioner};
@@ -20,10 +23,10 @@ const MURMUR2_SEED: u32 = 0x9747_b28c;
 const MURMUR2_FACTOR: u32 = 0x5bd1_e995;
 const MURMUR2_SHIFT: u32 = 24;
 
-/// Kafka's 32-bit murmur2 hash of a key, as an unsigned number (Java returns an `int`).
+/// Computes Kafka's 32-bit murmur2 hash of a key. The result is unsigned, whereas Java returns a signed `int`.
 #[must_use]
 pub fn murmur2(key: &[u8]) -> u32 {
-    // Java counts the length in an `int`; longer keys than that do not exist.
+    // Java stores the key length in an `int`, so a real key never overflows this conversion.
     let length = u32::try_from(key.len()).unwrap_or(u32::MAX);
     let mut hash = MURMUR2_SEED ^ length;
     let mut words = key.chunks_exact(4);
@@ -45,10 +48,11 @@ pub fn murmur2(key: &[u8]) -> u32 {
 }
 
 // ANCHOR: partition-of-key
-/// The partition of a key. The sign bit of the hash is masked, as in Java, where a negation could overflow.
+/// Returns the partition for a key. As in Java, the hash is made positive by masking its sign bit, because negation could overflow.
 ///
 /// # Panics
-/// If `partitions` is 0.
+///
+/// Panics if `partitions` is 0.
 #[must_use]
 pub fn partition_of_key(key: &[u8], partitions: u32) -> PartitionIndex {
     assert!(partitions > 0, "a topic has at least one partition");
@@ -56,20 +60,20 @@ pub fn partition_of_key(key: &[u8], partitions: u32) -> PartitionIndex {
 }
 // ANCHOR_END: partition-of-key
 
-/// The CRC32 of a key, by which librdkafka chooses partitions unless it is told otherwise.
+/// Computes the CRC32 of a key, which librdkafka's default partitioner uses.
 #[must_use]
 pub fn crc32(key: &[u8]) -> u32 {
     let of_bit = |crc: u32| (crc >> 1) ^ (0xedb8_8320 & 0_u32.wrapping_sub(crc & 1));
     !key.iter().fold(u32::MAX, |crc, byte| (0..8).fold(crc ^ u32::from(*byte), |crc, _| of_bit(crc)))
 }
 
-/// The FNV-1a hash of a key, without its sign as in Sarama.
+/// Computes the FNV-1a hash of a key and takes its absolute value, as Sarama does.
 #[must_use]
 pub fn fnv1a(key: &[u8]) -> u32 {
     key.iter().fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)).cast_signed().unsigned_abs()
 }
 
-/// The hash that decides about a record; `None` if its key does not matter.
+/// Returns the hash that determines a record's partition, or `None` if the partitioner does not use the key.
 fn hash(rule: Partitioner, key: Option<&[u8]>) -> Option<u32> {
     let java = |key: &[u8]| murmur2(key) & 0x7fff_ffff;
     match rule {
@@ -83,11 +87,11 @@ fn hash(rule: Partitioner, key: Option<&[u8]>) -> Option<u32> {
     }
 }
 
-/// A partition that a record without a key may go to.
+/// A candidate partition for a record without a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CandidatePartition {
     pub(super) partition: PartitionIndex,
-    /// The number of batches in its queue.
+    /// The number of batches in the partition's queue.
     pub(super) queued: u64,
 }
 
@@ -104,18 +108,18 @@ pub(super) struct PartitionChooser {
 }
 
 impl PartitionChooser {
-    /// `batch_size` is the number of bytes after which the producer changes the sticky partition.
+    /// Creates a partition chooser that switches the sticky partition after `batch_size` bytes.
     pub(super) fn new(rule: Partitioner, stickiness: StickyPartitioner, batch_size: u32) -> Self {
         Self { rule, stickiness, sticky_limit: u64::from(batch_size.max(1)), sticky: None, last: None, appended_bytes: 0, turn: 0 }
     }
 
-    /// The present partition of records without a key.
+    /// Returns the current sticky partition, which receives records without a key.
     pub(super) fn sticky(&self) -> Option<PartitionIndex> {
         self.sticky
     }
 
-    /// The next record would start a new batch in the sticky partition: the time to change the partition, if it has got its
-    /// bytes.
+    /// Called when the next record would start a new batch in the sticky partition. Releases the sticky partition if it has reached
+    /// its limit.
     pub(super) fn on_new_batch(&mut self) {
         let has_reached_limit = match self.stickiness {
             StickyPartitioner::PerBatch => true,
@@ -126,18 +130,18 @@ impl PartitionChooser {
         }
     }
 
-    /// Whether the key decides about the partition.
+    /// Returns whether the given key determines the partition.
     pub(super) fn heeds(&self, key: Option<&[u8]>) -> bool {
         hash(self.rule, key).is_some()
     }
 
-    /// Whether [`PartitionChooser::choose_partition`] needs the candidates, for a record with this key.
+    /// Returns whether [`PartitionChooser::choose_partition`] needs the candidate list for a record with the given key.
     pub(super) fn needs_candidates(&self, key: Option<&[u8]>) -> bool {
         self.rule == Partitioner::RoundRobin || (!self.heeds(key) && self.sticky.is_none())
     }
 
-    /// Chooses the partition of a record. `candidates` are the partitions with a leader, or all if none has one; they may be
-    /// empty unless [`PartitionChooser::needs_candidates`].
+    /// Chooses the partition for a record. `candidates` lists the partitions that have a leader, or all partitions if none has a
+    /// leader. The list may be empty if [`PartitionChooser::needs_candidates`] returned `false`.
     pub(super) fn choose_partition(
         &mut self,
         key: Option<&[u8]>,
@@ -166,30 +170,33 @@ impl PartitionChooser {
         }
     }
 
-    /// Counts the bytes of the sticky partition, and leaves it when it has got `batch.size` bytes and its last batch is full, at
-    /// the latest after twice as many.
+    /// Counts the bytes appended to the sticky partition. Releases the partition once it has received `batch.size` bytes and its
+    /// last batch is full, or at the latest after twice `batch.size` bytes.
     pub(super) fn note_appended(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
         if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch {
             return;
         }
         self.appended_bytes += bytes;
         let limit = self.sticky_limit;
-        // Leaving a batch half full would send it only after `linger.ms`, and make all batches smaller (KAFKA-14156).
+        // A half-full batch would have to wait for `linger.ms`, and switching early would reduce the size of all batches
+        // (KAFKA-14156).
         if (self.appended_bytes >= limit && is_batch_full) || self.appended_bytes >= limit * 2 {
             self.sticky = None;
         }
     }
 
-    /// Since KIP-794 a partition is less likely to be chosen the longer its queue is. If random choices are off, the partitions take
-    /// turns.
+    /// Picks a new sticky partition. Since KIP-794, partitions with longer queues are less likely to be picked. If randomness is
+    /// disabled, the partitions are picked in rotation.
     fn choose(&self, candidates: &[CandidatePartition], cx: &mut Context<'_>) -> PartitionIndex {
-        // Before KIP-794 another partition was always chosen if there was one; since then the same one may be drawn again.
+        // Before KIP-794, the producer always switched to a different partition if one was available. Since KIP-794, the producer
+        // may pick the same partition again.
         let others = candidates.iter().copied().filter(|candidate| Some(candidate.partition) != self.last);
         let others: Vec<_> = others.filter(|_| self.stickiness == StickyPartitioner::PerBatch).collect();
         let candidates = if others.is_empty() { candidates } else { &others };
         let longest = candidates.iter().map(|candidate| candidate.queued).max().unwrap_or(0);
         let weight = |candidate: &CandidatePartition| match self.stickiness {
-            // The queues did not matter, so a slow broker was as likely as any other (`StickyPartitionCache.nextPartition`).
+            // The old partitioner ignored queue lengths, so it picked a slow broker as often as any other broker
+            // (`StickyPartitionCache.nextPartition`).
             StickyPartitioner::PerBatch => 1,
             StickyPartitioner::PerBytes => longest + 1 - candidate.queued,
         };
@@ -205,6 +212,6 @@ impl PartitionChooser {
             }
             drawn -= weight;
         }
-        unreachable!("a topic has at least one partition, and a choice is within its odds")
+        unreachable!("a topic has at least one partition, and the random value is in range")
     }
 }

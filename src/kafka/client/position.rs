@@ -1,4 +1,8 @@
-//! A consumer's position in one partition, and how it changes.
+//! The state machine for a consumer's position in one partition.
+//!
+//! The consumer initializes the position from a seek, the group's committed offset or a ListOffsets lookup, and then fetches from
+//! that position. Fetched records stay in a buffer until the application polls. The buffer is discarded whenever the position is
+//! reset or revalidated.
 //!
 //! ```text
 //! Unassigned ──metadata──► Resetting ──ListOffsets──► Fetching ◄──────────────┐
@@ -10,14 +14,11 @@
 //! Stopped: no valid position, and auto.offset.reset = none
 //! ```
 //!
-//! Invariant: a consumer reads only from the leader for which its position was validated, or, until the metadata may be stale,
-//! from the follower that this leader named (KIP-392). A position with a known epoch is validated again whenever the leader
+//! Invariant: a consumer fetches only from the leader against which its position was validated, or from that leader's preferred
+//! read replica until the preference expires (KIP-392). A position with a known leader epoch is revalidated whenever the leader
 //! changes (KIP-320).
 //!
-//! Fetched records wait in a buffer until the application polls. The buffer is dropped when the position is set or validated
-//! again.
-//!
-//! Source: Kafka's `SubscriptionState`, `FetchPosition`, `FetchBuffer`. Called by: consumer and fetcher.
+//! Source: Kafka's `SubscriptionState`, `FetchPosition` and `FetchBuffer`.
 
 use std::collections::VecDeque;
 
@@ -33,107 +34,107 @@ use tribunal_model::time::{Instant, Trail};
 
 use super::setup::StartFrom;
 
-/// A position, with the epochs that are needed to validate it. Source: Kafka's `FetchPosition`.
+/// A consumer position and the epochs needed to validate it, based on Kafka's `FetchPosition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct FetchPosition {
     /// The offset of the next record to read.
     pub(super) offset: Offset,
-    /// The leader epoch of the record before it; `None` after a seek or a reset.
+    /// The leader epoch of the last consumed record, or `None` after a seek or a reset.
     pub(super) offset_epoch: Option<LeaderEpoch>,
-    /// The leader for which it is valid.
+    /// The leader for which the position is valid.
     pub(super) leader: Option<LeaderIdAndEpoch>,
 }
 
-/// What decides about the first position if the application does not.
+/// The settings that determine the initial position if the application does not specify one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct InitialPosition {
-    /// The consumer has a group, whose committed offset comes first.
+    /// Whether the consumer belongs to a group, in which case the committed offset takes precedence.
     pub(super) has_group: bool,
-    /// `auto.offset.reset`.
+    /// The value of `auto.offset.reset`.
     pub(super) policy: AutoOffsetReset,
 }
 
-/// The state of a partition. Source: Kafka's `SubscriptionState.FetchState`.
+/// The fetch state of an assigned partition, based on Kafka's `SubscriptionState.FetchState`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FetchState {
     Unassigned,
-    /// Waits for the committed offset of its group.
+    /// The consumer is waiting for the group's committed offset (OffsetFetch).
     Committed,
-    /// Waits for the offset to start from (ListOffsets).
+    /// The consumer is waiting for the offset at which to start (ListOffsets).
     Resetting {
         spec: OffsetSpec,
-        /// The reason, for the event.
+        /// The reason for the reset, which is reported in the PositionSet event.
         why: PositionReason,
     },
-    /// Waits for the end of the position's leader epoch (OffsetForLeaderEpoch).
+    /// The consumer is waiting for the end offset of the position's leader epoch (OffsetForLeaderEpoch).
     Validating(FetchPosition),
-    /// Is being read.
+    /// The consumer has a valid position and is fetching records.
     Fetching(FetchPosition),
-    /// Cannot be read; the application got the error.
+    /// The consumer has stopped fetching the partition and has reported the error to the application.
     Stopped,
 }
 
-/// What an application that looks at its records needs besides their keys.
+/// The value and headers of a record, which are kept only if the application reads them.
 #[derive(Clone, Debug)]
 pub(super) struct RecordBody {
     pub(super) value: Option<Bytes>,
-    /// In order; keys may repeat.
+    /// The record's headers in their original order. Header keys may repeat.
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-/// An offset that a service has stored, for the next commit.
+/// An offset that a service has stored for its next commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StoredOffset {
     pub(super) offset: Offset,
     pub(super) leader_epoch: Option<LeaderEpoch>,
-    /// A commit of it has succeeded.
+    /// Whether the offset has been committed successfully.
     pub(super) is_committed: bool,
 }
 
-/// Fetched records that are not polled yet.
+/// Records that have been fetched but not yet returned by a poll.
 #[derive(Clone, Debug)]
 pub(super) struct Buffer {
-    /// The records, in order.
+    /// The buffered records, in offset order.
     pub(super) records: VecDeque<ReadRecord>,
-    /// Their values and headers in the same order, if the application needs them; otherwise empty.
+    /// The values and headers of `records`, or an empty queue if the application does not need them.
     pub(super) bodies: VecDeque<RecordBody>,
-    /// The position after all records are polled, and the epoch of the record before it.
+    /// The position after all buffered records have been polled, and the leader epoch of the record before that position.
     pub(super) end: (Offset, LeaderEpoch),
-    /// The high watermark in the same answer.
+    /// The high watermark reported in the Fetch response.
     pub(super) high_watermark: Offset,
-    /// A corrupt batch follows them.
+    /// Whether a corrupt batch follows the buffered records.
     pub(super) is_damaged: bool,
-    /// The arrival of the answer: it is the cause of the poll that returns the records.
+    /// The arrival of the Fetch response, which is recorded as the cause of the poll that returns the records.
     pub(super) arrived: Trail,
 }
 
-/// A partition that a consumer reads.
+/// The consumer's state for one assigned partition.
 #[derive(Clone, Debug)]
 pub(super) struct AssignedPartition {
-    /// The index of its topic in the consumer's metadata.
+    /// The index of the partition's topic in the consumer's metadata.
     pub(super) topic: usize,
     pub(super) index: PartitionIndex,
-    /// The partition with its topic id, once that is known.
+    /// The topic ID and partition index, or `None` until the topic ID is known.
     pub(super) partition: Option<TopicPartition>,
     pub(super) state: FetchState,
     pub(super) is_look_up_in_flight: bool,
-    /// Backs off until this time.
+    /// The time at which the partition's retry backoff expires.
     pub(super) retry_at: Option<Instant>,
-    /// Consecutive errors.
+    /// The number of consecutive errors.
     pub(super) refusals: u32,
-    /// The follower to read from instead of the leader, and until when (KIP-392).
+    /// The preferred read replica and the time at which the preference expires (KIP-392).
     pub(super) preferred: Option<(BrokerId, Instant)>,
-    /// Where to start.
+    /// The point in the log at which to start consuming.
     pub(super) from: StartFrom,
-    /// The application has paused it.
+    /// Whether the application has paused the partition.
     pub(super) is_paused: bool,
-    /// It is about to be revoked, and waits for a commit: its records are not returned by polls any more.
+    /// Whether the partition will be revoked once a pending commit completes. Polls return no records from such a partition.
     pub(super) is_pending_revocation: bool,
-    /// Fetched records that are not polled yet.
+    /// The records that have been fetched but not yet returned by a poll.
     pub(super) buffer: Option<Buffer>,
-    /// Of a service, which stores offsets to be committed. Any other application commits its position.
+    /// The offset that a service has stored for its next commit. Other applications commit their position instead.
     pub(super) stored: Option<StoredOffset>,
-    /// Why it cannot be read any more, until the application has heard it.
+    /// The error that stopped the partition, which is kept until it has been delivered to the application.
     pub(super) failure: Option<ErrorCode>,
 }
 
@@ -157,26 +158,28 @@ impl AssignedPartition {
         }
     }
 
-    /// Whether records should be fetched: it has a position, is not paused or about to be revoked, and its buffer is empty.
+    /// Returns whether the partition should be fetched. A fetchable partition has a valid position and an empty buffer, and is
+    /// neither paused nor pending revocation.
     pub(super) fn is_fetchable(&self) -> bool {
         matches!(self.state, FetchState::Fetching(_)) && !self.is_paused && !self.is_pending_revocation && self.buffer.is_none()
     }
 
-    /// The broker to fetch from: the follower that the leader named, or the leader.
+    /// Returns the broker to fetch from, which is the preferred read replica if there is one and otherwise the leader.
     pub(super) fn source(&self, now: Instant) -> Option<LeaderIdAndEpoch> {
         let FetchState::Fetching(FetchPosition { leader: Some(known), .. }) = self.state else { return None };
         let preferred = self.preferred.filter(|(_, until)| now < *until);
         Some(LeaderIdAndEpoch { leader: preferred.map_or(known.leader, |(replica, _)| replica), ..known })
     }
 
-    /// The topic is known: starts where the application wants. If the topic was deleted and created again, the position is kept.
+    /// Initializes the position once the topic ID is known. If the topic was deleted and recreated, the existing position is kept.
     pub(super) fn become_known(&mut self, topic: TopicId, initial: InitialPosition, cx: &mut Context<'_>) {
         let partition = TopicPartition::new(topic, self.index);
         if self.partition == Some(partition) {
             return;
         }
         self.partition = Some(partition);
-        // Positions belong to topic names, as in Kafka's `SubscriptionState`: the new topic is read from the old position.
+        // As in Kafka's `SubscriptionState`, positions are keyed by topic name, so a recreated topic is consumed from the old
+        // position.
         if self.state != FetchState::Unassigned {
             return;
         }
@@ -200,23 +203,23 @@ impl AssignedPartition {
         self.state = FetchState::Resetting { spec, why };
     }
 
-    /// The one place where the position is set, other than by reading on.
+    /// Moves the position to a new offset. All position changes other than normal consumption go through this method.
     pub(super) fn seek(&mut self, position: FetchPosition, why: PositionReason, cx: &mut Context<'_>) {
-        let partition = self.partition.expect("a position is set once the topic is known");
-        // Records that were fetched for the old position must not be returned any more.
+        let partition = self.partition.expect("a position is set only after the topic is known");
+        // Discard the records that were fetched for the old position.
         self.state = FetchState::Fetching(position);
         self.buffer = None;
         cx.emit(ClientFact::PositionSet { partition, offset: position.offset, epoch: position.offset_epoch, why });
     }
 
-    /// Reads again from the committed offset of the group.
+    /// Rewinds the partition to the group's committed offset.
     pub(super) fn return_to_committed(&mut self) {
         if matches!(self.state, FetchState::Fetching(_) | FetchState::Validating(_) | FetchState::Resetting { .. }) {
             (self.state, self.buffer) = (FetchState::Committed, None);
         }
     }
 
-    /// The application seeks. Before the topic is known this only changes where to start.
+    /// Handles a seek by the application. If the topic is not known yet, the seek only changes the initial position.
     pub(super) fn follow_seek(&mut self, to: SeekTo, cx: &mut Context<'_>) {
         let (spec, why) = match to {
             SeekTo::Beginning => (OffsetSpec::Earliest, PositionReason::Beginning),
@@ -244,28 +247,29 @@ impl AssignedPartition {
         }
     }
 
-    /// The one place where reading advances the position.
+    /// Advances the position past consumed records.
     pub(super) fn advance(&mut self, offset: Offset, epoch: LeaderEpoch) {
-        let FetchState::Fetching(position) = &mut self.state else { unreachable!("only a partition being read moves on") };
-        assert!(offset >= position.offset, "reading never moves a position back");
+        let FetchState::Fetching(position) = &mut self.state else { unreachable!("only a fetching partition can advance") };
+        assert!(offset >= position.offset, "consuming never moves the position backward");
         position.offset = offset;
         position.offset_epoch = Some(epoch);
     }
 
-    /// The leader may have changed: then a position with an epoch has to be validated (KIP-320, unless that is switched off).
+    /// Updates the partition's leader. If the leader has changed and validation is enabled, a position with a leader epoch must be
+    /// revalidated (KIP-320).
     pub(super) fn follow_leader(&mut self, known: Option<LeaderIdAndEpoch>, validates: bool) {
         let Some(known) = known else { return };
         match self.state {
             FetchState::Fetching(position) | FetchState::Validating(position) if position.leader != Some(known) => {
                 let position = FetchPosition { leader: Some(known), ..position };
                 self.state = if position.offset_epoch.is_some() && validates {
-                    // The buffered records come from the old leader. The new one may have truncated them (KIP-320).
+                    // Discard the records fetched from the old leader, because the new leader's log may not contain them (KIP-320).
                     self.buffer = None;
                     FetchState::Validating(position)
                 } else {
                     FetchState::Fetching(position)
                 };
-                // The back-off and the replica were those of the old leader.
+                // The retry backoff and the preferred read replica applied only to the old leader.
                 self.retry_at = None;
                 self.preferred = None;
             }
@@ -277,7 +281,7 @@ impl AssignedPartition {
         self.reset(offset, policy, PositionReason::Reset, cx);
     }
 
-    /// Without a valid position `auto.offset.reset` decides.
+    /// Resets an invalid or missing position according to `auto.offset.reset`.
     pub(super) fn reset(&mut self, offset: Offset, policy: AutoOffsetReset, why: PositionReason, cx: &mut Context<'_>) {
         self.buffer = None;
         match policy {
@@ -291,7 +295,7 @@ impl AssignedPartition {
         }
     }
 
-    /// The next offset to read; 0 without a position.
+    /// Returns the next offset to read, or 0 if the partition has no position.
     pub(super) fn offset(&self) -> Offset {
         match self.state {
             FetchState::Fetching(position) | FetchState::Validating(position) => position.offset,
@@ -299,22 +303,22 @@ impl AssignedPartition {
         }
     }
 
-    /// Reports an error at the position to the application.
+    /// Reports a read error at the current position to the application.
     pub(super) fn report(&self, code: ErrorCode, cx: &mut Context<'_>) {
-        let partition = self.partition.expect("a partition is looked up once its topic is known");
+        let partition = self.partition.expect("a partition is looked up only after its topic is known");
         cx.emit(ClientFact::ReadFailed { partition, offset: self.offset(), code });
     }
 
-    /// Stops reading: only the application can continue, by a seek.
+    /// Stops fetching the partition until the application seeks to a new position.
     pub(super) fn become_stopped(&mut self, offset: Offset, code: ErrorCode, cx: &mut Context<'_>) {
-        let partition = self.partition.expect("a partition is looked up once its topic is known");
+        let partition = self.partition.expect("a partition is looked up only after its topic is known");
         self.state = FetchState::Stopped;
         self.failure = Some(code);
         cx.emit(ClientFact::ReadFailed { partition, offset, code });
     }
 
-    /// Applies the end offset of the position's leader epoch. If it is below the position, the records that were read there were
-    /// truncated, and reading goes on where the logs diverge (KIP-320).
+    /// Validates the position against the end offset of its leader epoch. If the end offset is below the position, the log was
+    /// truncated, and the consumer resumes at the point of divergence (KIP-320).
     pub(super) fn apply_end_offset(
         &mut self,
         validated: FetchPosition,
@@ -323,15 +327,15 @@ impl AssignedPartition {
         cx: &mut Context<'_>,
     ) {
         if self.state != FetchState::Validating(validated) {
-            // The leader or the position has changed: the answer is outdated.
+            // Ignore a stale response if the leader or the position has changed.
             return;
         }
-        let partition = self.partition.expect("a partition is looked up once its topic is known");
+        let partition = self.partition.expect("a partition is looked up only after its topic is known");
         match (end.end_offset, end.leader_epoch) {
             (Some(end), Some(epoch)) if end < validated.offset => {
                 cx.emit(ClientFact::TruncationDetected { partition, position: validated.offset, end });
-                // Without a reset policy the application decides: Kafka throws LogTruncationException, which has the offset where
-                // the logs diverge.
+                // Without a reset policy, the application must handle the truncation. Kafka throws a LogTruncationException that
+                // contains the divergent offset.
                 if policy == AutoOffsetReset::None {
                     self.become_stopped(validated.offset, ErrorCode::OffsetOutOfRange, cx);
                 } else {
@@ -340,7 +344,7 @@ impl AssignedPartition {
                 }
             }
             (Some(_), Some(_)) => self.state = FetchState::Fetching(validated),
-            // The leader knows no epoch up to the position's, so the logs have nothing in common there
+            // The leader has no epoch at or below the position's epoch, so the point of divergence is unknown
             // (`SubscriptionState.maybeCompleteValidation`).
             (None, _) | (_, None) => self.become_out_of_range(validated.offset, policy, cx),
         }

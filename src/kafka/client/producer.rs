@@ -1,14 +1,15 @@
-//! A producer: takes records from its application, chooses their partitions, and passes them to its sender.
+//! The Kafka producer, which accepts records from the application, chooses their partitions and passes them to the sender.
 //!
-//! The steps of a send: `send` → it waits until the topic is known and there is memory (at most `max.block.ms`, then SendRefused)
-//! → its partition is chosen (SendInvoked) → the accumulator → a Produce request → SendAcknowledged, SendUnknown or SendFailed.
+//! A send first waits for topic metadata and buffer memory. If that wait exceeds `max.block.ms`, the send fails with a SendRefused
+//! event. Otherwise the producer chooses a partition, emits SendInvoked and appends the record to the accumulator. The sender later
+//! transmits the record in a Produce request and reports the outcome as SendAcknowledged, SendUnknown or SendFailed.
 //!
-//! Invariant: sends enter the accumulator in the order in which they were made. Every send ends exactly once.
+//! Invariant: records enter the accumulator in the order in which the application sent them. Every send completes exactly once.
 //!
-//! Kafka differs: `send()` blocks the thread until the topic is known; here the application goes on, each send waits for its own
-//! `max.block.ms`, and has the timestamp of the call.
+//! Kafka differs: its `send()` blocks the calling thread until the topic is known. In the simulator, the application continues, and
+//! each send keeps the timestamp of its call and has a separate `max.block.ms` deadline.
 //!
-//! Called by: the world; the application of a consumer that writes results; services. Not modelled: interceptors.
+//! This module does not model producer interceptors.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,40 +28,40 @@ use tribunal_model::ids::{PartitionIndex, SendId, TopicPartition};
 use tribunal_model::record::digest;
 use tribunal_model::time::{Instant, Timestamp, Trail};
 
-/// A send that waits for metadata or memory.
+/// A send that is waiting for metadata or buffer memory.
 #[derive(Clone, Debug)]
 struct WaitingSend {
     send: SendId,
-    /// The index of its topic in the metadata.
+    /// The index of the record's topic in the metadata.
     topic: usize,
     record: NewRecord,
     timestamp: Timestamp,
     deadline: Instant,
-    /// The partition, if it is chosen already and only memory is missing.
+    /// The chosen partition, if the send is only waiting for memory.
     chosen: Option<PartitionIndex>,
     trail: Trail,
 }
 
-/// What the first waiting send needs.
+/// The resource that a blocked send is waiting for.
 enum MissingResource {
-    /// The metadata of its partition.
+    /// Metadata for the record's partition.
     Metadata,
     /// Space in `buffer.memory`.
     Memory,
 }
 
-/// A producer. One that a scenario declares has one topic.
+/// A Kafka producer. A producer declared in a scenario writes to a single topic.
 #[derive(Clone, Debug)]
 pub struct Producer {
     pub(super) setup: Arc<ProducerSetup>,
     pub(super) sender: Sender,
-    /// For each topic.
+    /// The partition choosers, indexed by topic.
     choosers: Vec<PartitionChooser>,
     waiting: VecDeque<WaitingSend>,
     sends: u32,
-    /// The application waits until all records are sent: they do not wait for `linger.ms`.
+    /// Whether the application is flushing, in which case batches do not wait for `linger.ms`.
     pub(super) is_flushing: bool,
-    /// Of a transactional producer.
+    /// The application state, which only a transactional producer uses.
     pub(super) application: TransactionalApplication,
 }
 
@@ -78,13 +79,13 @@ impl Producer {
         }
     }
 
-    /// A producer of a consumer's application.
+    /// Creates the producer that a consumer's application uses for its output records.
     pub(super) fn of_application(setup: Arc<ProducerSetup>) -> Self {
         let producer = Self::new(setup);
         Self { sender: producer.sender.of_application(), ..producer }
     }
 
-    /// A producer of a service, which is the client with this number.
+    /// Creates a producer for a service. `client` is the producer's index within the service.
     pub(super) fn of_service(setup: Arc<ProducerSetup>, client: u8) -> Self {
         let producer = Self::new(setup);
         Self { sender: producer.sender.of_service(client), ..producer }
@@ -94,17 +95,17 @@ impl Producer {
         self.setup.config.transactional_id.is_some()
     }
 
-    /// Whether no send waits for metadata or memory.
+    /// Returns `true` if no send is waiting for metadata or memory.
     pub(super) fn has_sent_all(&self) -> bool {
         self.waiting.is_empty()
     }
 
-    /// The sends that have ended since the last call.
+    /// Returns the sends that have completed since the last call.
     pub(super) fn take_completions(&mut self) -> Vec<Completion> {
         self.sender.take_completions()
     }
 
-    /// Sends a record to the topic of the scenario.
+    /// Sends a record to the topic configured in the scenario.
     pub(super) fn send(&mut self, record: NewRecord, cx: &mut Context<'_>) -> SendId {
         self.sends += 1;
         let send = SendId(self.sends);
@@ -112,7 +113,7 @@ impl Producer {
         send
     }
 
-    /// `topic`: its index in the metadata.
+    /// Sends a record to the topic at index `topic` in the metadata.
     pub(super) fn send_to(&mut self, topic: usize, send: SendId, record: NewRecord, cx: &mut Context<'_>) {
         let waiting = WaitingSend {
             send,
@@ -132,26 +133,27 @@ impl Producer {
             let chooser = PartitionChooser::new(config.partitioner, self.setup.variants.sticky_partitioner, config.batch_size);
             self.choosers.push(chooser);
         }
-        self.choosers.get_mut(topic).expect("it was just added")
+        self.choosers.get_mut(topic).expect("the chooser was just added")
     }
 
-    /// Sends what can be sent. To be called at the end of every turn.
+    /// Sends all records that are ready. The owner of the producer must call this method at the end of every `step` call.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) {
         self.enqueue_waiting(cx);
         self.sender.send_ready(cx);
     }
 
-    /// Moves waiting sends to the accumulator, in order, as far as metadata and memory allow.
+    /// Moves blocked sends to the accumulator in order, as long as metadata and memory are available.
     fn enqueue_waiting(&mut self, cx: &mut Context<'_>) {
         if self.waiting.is_empty() {
             return;
         }
         let turn = cx.trail();
         let mut missing = None;
-        // The sends to other topics than the first one that waits. Few producers have several.
+        // Track the blocked topics and their skipped sends, so that sends to other topics can proceed. Most producers have only one
+        // topic.
         let (mut passed_over, mut stopped) = (VecDeque::new(), Vec::new());
-        // The first send that has to wait stops all others to its topic, also those that could go on: otherwise records would change
-        // their order. Without memory nothing goes on.
+        // To preserve record order, a blocked send also blocks all later sends to the same topic. If memory is exhausted, all sends
+        // are blocked.
         while let Some(mut first) = self.waiting.pop_front() {
             if stopped.contains(&first.topic) {
                 passed_over.push_back(first);
@@ -185,28 +187,29 @@ impl Producer {
         }
     }
 
-    /// Chooses the partition of a record and adds it to the accumulator. Errors: what it has to wait for.
+    /// Chooses a record's partition and appends the record to the accumulator. Returns the missing resource as an error if the send
+    /// must wait.
     fn try_enqueue(&mut self, waiting: &mut WaitingSend, cx: &mut Context<'_>) -> Result<(), MissingResource> {
-        // Waiting makes no name valid and gives no right, so the send does not wait for `max.block.ms`.
+        // Waiting cannot fix an invalid topic name or a missing permission, so fail the send without waiting for `max.block.ms`.
         if let Some(code) = self.sender.topic_refusal(waiting.topic) {
             self.refuse(waiting.send, code, cx);
             return Ok(());
         }
         let Some((topic, partitions)) = self.sender.topic(waiting.topic) else { return Err(MissingResource::Metadata) };
         let named = waiting.record.partition.or(self.setup.partition);
-        // The partition may have been added since the last metadata (`KafkaProducer.waitOnMetadata`).
+        // The partition may have been added since the last metadata refresh (`KafkaProducer.waitOnMetadata`).
         if named.is_some_and(|named| named.0 >= partitions) {
             return Err(MissingResource::Metadata);
         }
         let size = record_size_bound(&waiting.record);
-        // Such a record could never be sent, or would wait for memory for ever (`KafkaProducer.ensureValidRecordSize`).
+        // An oversized record could never be sent or would wait for memory forever (`KafkaProducer.ensureValidRecordSize`).
         if size > u64::from(self.setup.config.max_request_size) || size > self.setup.config.buffer_memory {
             self.refuse(waiting.send, ErrorCode::MessageTooLarge, cx);
             return Ok(());
         }
         let chosen = named.or(waiting.chosen).unwrap_or_else(|| self.choose_partition(waiting, partitions, cx));
-        // Kept while the record waits for memory. Another choice at each attempt would change the sticky partition without a
-        // record.
+        // Remember the partition while the record waits for memory. Choosing again on every attempt would switch the sticky
+        // partition without appending a record.
         waiting.chosen = Some(chosen);
         let (partition, queue) = (TopicPartition::new(topic, chosen), QueueId::new(waiting.topic, chosen));
         let WaitingSend { send, record, timestamp, .. } = &*waiting;
@@ -230,7 +233,7 @@ impl Producer {
         cx: &mut Context<'_>,
     ) -> PartitionIndex {
         let (topic, key) = (*topic, record.key.as_deref());
-        // The sticky partition changes only where a new batch begins, so that the last one is filled first.
+        // The sticky partition changes only at a batch boundary, so that the current batch fills up first.
         let is_free = !self.chooser(topic).heeds(key);
         if let Some(sticky) = self.chooser(topic).sticky().filter(|_| is_free)
             && self.sender.needs_batch(QueueId::new(topic, sticky), record, *timestamp)
@@ -242,14 +245,14 @@ impl Producer {
         self.chooser(topic).choose_partition(key, partitions, &candidates, cx)
     }
 
-    /// A send ends before it has a partition. A transaction without it must not be committed.
+    /// Fails a send before it has been assigned a partition. The current transaction, if any, can no longer be committed.
     fn refuse(&mut self, send: SendId, code: ErrorCode, cx: &mut Context<'_>) {
         cx.emit(ClientFact::SendRefused { send, code });
         self.sender.note_completion(Completion { send, partition: None, result: Err(code) });
         self.sender.fail_transaction(code, false, cx);
     }
 
-    /// The application closes this producer and creates another one with the same configuration.
+    /// Simulates closing this producer and creating a new producer with the same configuration.
     pub(super) fn replace(&mut self, cx: &mut Context<'_>) {
         for waiting in std::mem::take(&mut self.waiting) {
             self.refuse(waiting.send, ErrorCode::ProducerFenced, cx);
@@ -312,14 +315,14 @@ impl Machine for Producer {
                 | Command::Service(_)
                 | Command::ShutDown,
             ) => {
-                unreachable!("the scenario reader gives admin commands to admins")
+                unreachable!("scenario validation sends only producer commands to a producer")
             }
         }
         self.make_progress(cx);
-        // The application of a consumer makes its calls itself.
+        // A consumer's application makes the transactional calls on its producer directly.
         if self.is_transactional() && !self.sender.reports_completions() {
             self.make_calls(cx);
-            // A call that needs no request returns at once, and the next one follows.
+            // A call that needs no request returns immediately, so continue with the next call.
             while self.sender.take_returned().is_some() {
                 self.make_progress(cx);
                 self.make_calls(cx);

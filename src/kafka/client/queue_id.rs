@@ -1,25 +1,24 @@
-//! The queues of a producer: one for each partition of each of its topics.
-//!
-//! Called by: accumulator, sequences, sender, transaction.
+//! Identifies a producer's batch queues. A producer has one queue for each topic partition that it writes to.
 
 use tribunal_model::ids::PartitionIndex;
 
-/// The bits of a partition's index. More partitions than that no topic of a scenario has.
+/// The number of bits reserved for the partition index, which is enough for any topic in a scenario.
 const PARTITION_BITS: u32 = 20;
 
-/// One of them. Its number is the index of the partition for the first topic, which is the only one of most producers.
+/// Identifies the batch queue for one topic partition. For the producer's first topic, which is usually its only topic, the ID
+/// equals the partition index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct QueueId(u32);
 
 impl QueueId {
-    /// `topic`: the index in the producer's metadata.
+    /// Creates the ID for a partition of the topic at index `topic` in the producer's metadata.
     pub(super) fn new(topic: usize, partition: PartitionIndex) -> Self {
         let topic = u32::try_from(topic).ok().filter(|topic| *topic < 1 << (u32::BITS - PARTITION_BITS));
-        assert!(partition.0 < 1 << PARTITION_BITS, "a topic has less than a million partitions");
-        Self(topic.expect("a producer has less than 4,096 topics") << PARTITION_BITS | partition.0)
+        assert!(partition.0 < 1 << PARTITION_BITS, "a topic has fewer than 2^20 partitions");
+        Self(topic.expect("a producer has fewer than 4,096 topics") << PARTITION_BITS | partition.0)
     }
 
-    /// For timers and choices, which know numbers only.
+    /// Returns the ID as an integer, for use as the key of a timer or a random choice.
     pub(super) fn number(self) -> u32 {
         self.0
     }
@@ -29,7 +28,7 @@ impl QueueId {
     }
 
     pub(super) fn topic(self) -> usize {
-        usize::try_from(self.0 >> PARTITION_BITS).expect("it was made of one")
+        usize::try_from(self.0 >> PARTITION_BITS).expect("the topic index was converted from a usize")
     }
 
     pub(super) fn partition(self) -> PartitionIndex {

@@ -1,17 +1,18 @@
-//! The sending half of a producer: sends ready batches to the partitions' leaders, retries them, and reports the outcome of every
-//! send.
+//! The producer's sender, which transmits ready batches to the partition leaders, retries failed batches and reports the outcome of
+//! every send.
 //!
-//! A Produce request has at most one batch per partition. A broker has at most `max.in.flight.requests.per.connection` requests
-//! in flight.
+//! A Produce request contains at most one batch per partition. The sender keeps at most `max.in.flight.requests.per.connection`
+//! requests in flight to each broker.
 //!
-//! Invariant: every send ends exactly once. It is reported as failed only if every attempt was rejected before an append; if an
-//! answer was lost, or does not exclude an append, the outcome is unknown.
+//! Invariant: every send completes exactly once. A send is reported as failed only if the broker rejected every attempt before
+//! appending the batch. If a response was lost or does not rule out an append, the outcome is reported as unknown.
 //!
-//! Source: Kafka's `Sender`; KIP-91, KIP-951. Called by: producer. The outcomes of attempts are in [`outcome`], the identity of an
-//! idempotent producer in [`identity`].
+//! Source: Kafka's `Sender`; KIP-91, KIP-951.
 //!
-//! Tests: situations in `tests/machines/golden/client`; laws in `tests/machines/properties/producer.rs`; transactions in
-//! `tests/runs/transactions_as_kafka.rs`, `tests/runs/refused_batch.rs`.
+//! The [`outcome`] module handles Produce responses, and the [`identity`] module manages an idempotent producer's ID and epoch.
+//!
+//! Tests: golden scripts in `tests/machines/golden/client`; property tests in `tests/machines/properties/producer.rs`; transaction
+//! tests in `tests/runs/transactions_as_kafka.rs` and `tests/runs/refused_batch.rs`.
 
 mod identity;
 mod outcome;
@@ -40,37 +41,38 @@ use tribunal_model::time::{Instant, Timers, Timestamp, Trail};
 pub(super) use outcome::is_stale_metadata;
 use transaction::SenderTransactions;
 
-/// How a send has ended, for an application that needs to know.
+/// The result of a send, as reported to the application.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Completion {
     pub(super) send: SendId,
-    /// `None` if the record never got one.
+    /// The record's partition, or `None` if the send failed before a partition was chosen.
     pub(super) partition: Option<PartitionIndex>,
-    /// The record's offset, which is not known with `acks=0`.
+    /// The record's offset or the send's error. The offset is `None` with `acks=0`.
     pub(super) result: Result<Option<Offset>, ErrorCode>,
 }
 
-/// A request in flight.
+/// An in-flight request from the producer.
 #[derive(Clone, Debug)]
 enum ProducerRequest {
     Metadata,
     ProducerId,
     Produce(Vec<SentBatch>),
-    /// For this request.
+    /// A FindCoordinator request made on behalf of the given transactional request.
     FindCoordinator(TransactionRequest),
     Transaction(TransactionRequest),
 }
 
-/// A batch in a request.
+/// A batch in an in-flight Produce request.
 #[derive(Clone, Copy, Debug)]
 struct SentBatch {
     queue: QueueId,
     key: BatchKey,
-    /// Its producer fields and the number of its records: the answer may come after the batch was given up.
+    /// The batch's producer fields and record count, which are copied here because the response can arrive after the batch has
+    /// expired.
     sequences: Option<(ProducerFacts, u32)>,
 }
 
-/// The sending half of a producer.
+/// The part of a producer that sends batches to the brokers.
 #[derive(Clone, Debug)]
 pub(super) struct Sender {
     setup: Arc<ProducerSetup>,
@@ -81,12 +83,12 @@ pub(super) struct Sender {
     accumulator: Accumulator,
     ready: SortedSet<QueueId>,
     first_to_drain: u32,
-    /// The sends that have ended; `None` if no application needs them.
+    /// The completed sends, or `None` if the application does not need send results.
     completions: Option<Vec<Completion>>,
-    /// Of an idempotent producer.
+    /// The sequence number state, if the producer is idempotent.
     sequences: Option<Sequences>,
     id_request: identity::ProducerIdRequest,
-    /// Of a transactional producer.
+    /// The transaction state, if the producer is transactional.
     transactions: Option<SenderTransactions>,
 }
 
@@ -97,7 +99,7 @@ impl Sender {
         let backoff = Backoff { initial: config.retry_backoff, max: config.retry_backoff_max };
         let metadata = Metadata::new(MetadataSetup {
             bootstrap: setup.bootstrap.clone(),
-            // A service names its topics later.
+            // A service's producer starts without a topic and adds topics as it sends records.
             topics: Some(setup.topic.clone()).filter(|topic| !topic.is_empty()).into_iter().collect(),
             max_age: config.metadata_max_age,
             backoff,
@@ -125,22 +127,22 @@ impl Sender {
         }
     }
 
-    /// A sender whose application needs to know how its sends end.
+    /// Configures the sender for a consumer's application, which needs the result of each send.
     pub(super) fn of_application(self) -> Self {
         Self { connections: self.connections.for_writing(), completions: Some(Vec::new()), ..self }
     }
 
-    /// The sender of one of the clients of a service.
+    /// Configures the sender for one of a service's clients.
     pub(super) fn of_service(self, client: u8) -> Self {
         Self { connections: self.connections.of_service(client), completions: Some(Vec::new()), ..self }
     }
 
-    /// Whether the application needs to know how its sends end.
+    /// Returns whether the application needs the result of each send.
     pub(super) fn reports_completions(&self) -> bool {
         self.completions.is_some()
     }
 
-    /// The sends that have ended since the last call.
+    /// Returns the sends that have completed since the last call.
     pub(super) fn take_completions(&mut self) -> Vec<Completion> {
         self.completions.as_mut().map(std::mem::take).unwrap_or_default()
     }
@@ -149,7 +151,7 @@ impl Sender {
         self.completions.iter_mut().for_each(|completions| completions.push(completion));
     }
 
-    /// The timers of the whole producer.
+    /// Returns the timers, which the sender shares with the rest of the producer.
     pub(super) fn timers(&mut self) -> &mut Timers<ClientTimer> {
         &mut self.timers
     }
@@ -158,15 +160,15 @@ impl Sender {
         self.timers.next_deadline()
     }
 
-    /// The index of a topic in the metadata.
+    /// Returns the index of a topic in the metadata.
     pub(super) fn topic_index(&mut self, name: &str) -> usize {
         self.metadata.topic_index(name)
     }
 
-    /// A topic's id and number of partitions; `None` before they are known, and while the topic is deleted.
+    /// Returns a topic's ID and partition count, or `None` if the topic is unknown or deleted.
     pub(super) fn topic(&self, topic: usize) -> Option<(TopicId, u32)> {
         if self.metadata.is_deleted(topic) {
-            // Records for a deleted topic wait for a new one of the same name.
+            // Records for a deleted topic wait for the topic to be recreated.
             return None;
         }
         let count = self.partition_count(topic);
@@ -174,14 +176,14 @@ impl Sender {
     }
 
     fn partition_count(&self, topic: usize) -> u32 {
-        u32::try_from(self.metadata.partition_count(topic)).expect("partition counts fit 32 bits")
+        u32::try_from(self.metadata.partition_count(topic)).expect("a partition count fits in 32 bits")
     }
 
     pub(super) fn topic_refusal(&self, topic: usize) -> Option<ErrorCode> {
         self.metadata.refusal(topic)
     }
 
-    /// The partitions with a leader, or all if none has one, with the lengths of their queues.
+    /// Returns the partitions that have a leader, with their queue lengths. Returns all partitions if none has a leader.
     pub(super) fn candidates(&self, topic: usize, partitions: u32) -> Vec<CandidatePartition> {
         let candidate =
             |partition| CandidatePartition { partition, queued: self.accumulator.queued(QueueId::new(topic, partition)) };
@@ -198,12 +200,13 @@ impl Sender {
         self.accumulator.needs_batch(queue, record, timestamp)
     }
 
-    /// Adds a record to the accumulator. Errors: [`BufferExhausted`].
+    /// Appends a record to the accumulator. Returns [`BufferExhausted`] if there is not enough memory.
     pub(super) fn append(&mut self, partitioned: &PartitionedRecord<'_>, cx: &Context<'_>) -> Result<BatchAppend, BufferExhausted> {
         self.accumulator.append(partitioned, cx.mono())
     }
 
-    /// A record was added, which the event `invoked` reported: it is the cause of sending a new batch.
+    /// Updates timers and readiness after a record was appended. If the record started a new batch, the event `invoked` is recorded
+    /// as the cause of sending that batch.
     pub(super) fn note_appended(&mut self, queue: QueueId, appended: BatchAppend, invoked: Step, cx: &Context<'_>) {
         if let Some(batch) = appended.new_batch.and_then(|key| self.accumulator.batch(key)) {
             batch.trail = Trail { cause: invoked, ..cx.trail() };
@@ -215,20 +218,21 @@ impl Sender {
         }
     }
 
-    /// Notes whether a send waits for memory: then batches do not wait for `linger.ms`.
+    /// Records whether a send is waiting for memory, in which case batches do not wait for `linger.ms`.
     pub(super) fn set_exhausted(&mut self, is_exhausted: bool, cx: &Context<'_>) {
         if self.accumulator.set_exhausted(is_exhausted) {
             self.update_all_readiness(cx);
         }
     }
 
-    /// Sends all ready batches, and requests metadata if necessary. To be called at the end of every turn.
+    /// Sends all ready batches and refreshes the metadata if necessary. The producer must call this method at the end of every
+    /// `step` call.
     pub(super) fn send_ready(&mut self, cx: &mut Context<'_>) {
         let turn = cx.trail();
         self.settle_sequences(cx);
         self.settle_transaction(cx);
         if self.transactions.is_some() {
-            // An error of the transaction may have stopped partitions that were ready before.
+            // A transaction error may have blocked partitions that were previously ready.
             for queue in self.ready.iter().copied().collect::<Vec<_>>() {
                 self.update_readiness(queue, cx);
             }
@@ -240,7 +244,7 @@ impl Sender {
         self.metadata.refresh_if_due(ProducerRequest::Metadata, &mut self.connections, &mut self.timers, cx);
     }
 
-    /// Handles a timer of the sender.
+    /// Handles an expired sender timer.
     pub(super) fn handle_due(&mut self, timer: ClientTimer, cx: &mut Context<'_>) {
         match timer {
             ClientTimer::Request(broker) => {
@@ -252,7 +256,8 @@ impl Sender {
             ClientTimer::Delivery => self.expire(cx),
             ClientTimer::ProducerId => self.id_request = identity::ProducerIdRequest::Needed,
             ClientTimer::Call => self.time_out_call(cx),
-            // `send_ready` asks for metadata; waiting sends are the producer's own; admins alone retry commands.
+            // The other timers need no action here. `send_ready` refreshes metadata, the producer handles blocked sends, and only
+            // admin clients retry commands.
             _ => {}
         }
     }
@@ -267,19 +272,19 @@ impl Sender {
                 self.apply_transaction_coordinator(due, &response, cx);
             }
             (ProducerRequest::Transaction(due), response) => self.apply_transaction(from, due, &response, cx),
-            (sent_request, response) => unreachable!("{from} answered {sent_request:?} with {}", response.api() as u8),
+            (sent_request, response) => unreachable!("{from} responded to {sent_request:?} with API {}", response.api() as u8),
         }
     }
 
-    /// No connection to a broker came about, and its requests have not left. Kafka sends a batch only when there is a connection, so
-    /// its batches go back to their places, and this was no attempt.
+    /// Handles a failed connection attempt, after which the queued requests were never transmitted. Kafka sends batches only over
+    /// an established connection, so the batches return to their queues without using up a retry.
     pub(super) fn handle_unconnected(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         self.metadata.request_update();
         self.take_back(broker, cx);
     }
 
     fn take_back(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
-        // The newest first: each goes back to the front of its queue.
+        // Process the newest request first, because each batch returns to the front of its queue.
         for sent_request in self.connections.lost(broker, &mut self.timers, cx).into_iter().rev() {
             let ProducerRequest::Produce(batches) = sent_request else {
                 self.handle_lost_request(broker, sent_request, ErrorCode::NetworkException, cx);
@@ -296,9 +301,9 @@ impl Sender {
         }
     }
 
-    /// The connection to a broker was closed, by the broker or because a request timed out.
+    /// Handles a connection that was closed by the broker or by a request timeout.
     pub(super) fn handle_lost(&mut self, broker: BrokerId, code: ErrorCode, cx: &mut Context<'_>) {
-        // The broker may be gone, and its partitions may have other leaders.
+        // The broker may be down, and its partitions may have new leaders.
         self.metadata.request_update();
         for sent_request in self.connections.lost(broker, &mut self.timers, cx) {
             self.handle_lost_request(broker, sent_request, code, cx);
@@ -312,7 +317,8 @@ impl Sender {
             ProducerRequest::FindCoordinator(_) | ProducerRequest::Transaction(_) => self.handle_lost_transaction(broker, cx),
             ProducerRequest::Produce(batches) => {
                 for SentBatch { queue, key, .. } in batches {
-                    // An attempt that was lost does not block the partition any more: the batch is at the front of the queue again.
+                    // Unmute the partition, because the lost request is no longer in flight and a retried batch returns to the
+                    // front of the queue.
                     self.accumulator.unmute(queue);
                     if let Some(batch) = self.accumulator.batch(key) {
                         batch.note_no_response(code);
@@ -330,7 +336,8 @@ impl Sender {
         self.update_all_readiness(cx);
     }
 
-    /// Batches that wait for a connection to a broker go to the new leader if there is one, before those that come after them.
+    /// Re-enqueues batches that are still waiting for a connection to a former leader, so that they reach the new leader ahead of
+    /// later batches.
     fn take_back_unsent(&mut self, cx: &mut Context<'_>) {
         for broker in self.connections.in_use() {
             let has_moved = |sent: &SentBatch| self.known_leader(sent.queue).is_some_and(|known| known.leader != broker);
@@ -346,12 +353,12 @@ impl Sender {
         }
     }
 
-    /// A broker that leads a ready partition, is available, and may have another request in flight.
+    /// Returns an available broker that leads a ready partition and is below its limit of in-flight requests.
     fn next_broker(&mut self) -> Option<BrokerId> {
         let max_in_flight = usize::try_from(self.setup.config.max_in_flight).unwrap_or(usize::MAX);
         for queue in &self.ready {
             match self.metadata.leader(queue.topic(), queue.partition()) {
-                // Ready batches without a leader keep asking for metadata until there is one.
+                // Keep refreshing the metadata while a ready batch has no leader.
                 None => self.metadata.request_update(),
                 Some(known) => {
                     let broker = known.leader;
@@ -364,9 +371,9 @@ impl Sender {
         None
     }
 
-    /// Sends one request with the first batch of each partition that the broker leads, ready or not: a batch that still waits for
-    /// `linger.ms` costs no request of its own. Each request starts with another partition, so that `max.request.size` does not
-    /// starve any.
+    /// Sends one request containing the first batch of each partition that the broker leads. Batches that are still waiting for
+    /// `linger.ms` are included, because they need no extra request. Each request starts with a different partition, so that
+    /// `max.request.size` cannot starve any partition.
     fn drain_to(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let count = (0..self.metadata.topic_count()).map(|topic| self.partition_count(topic)).sum::<u32>();
         let first = self.first_to_drain % count.max(1);
@@ -379,13 +386,13 @@ impl Sender {
             if !self.may_send(queue) {
                 continue;
             }
-            // A first batch that is larger than `max.request.size` is sent alone. Otherwise it would never be sent
+            // If the first batch exceeds `max.request.size`, it is sent alone, because it could otherwise never be sent
             // (`RecordAccumulator.drainBatchesForOneNode`).
             let max_bytes = if drained.is_empty() { None } else { Some(room) };
-            // Kafka differs: it ends the request at the first batch that does not fit, and begins the next request with it; here
-            // a smaller batch of a later partition may still be added.
+            // Kafka differs: it ends the request at the first batch that does not fit and starts the next request with that batch.
+            // The simulator may still add a smaller batch from a later partition.
             let Some(key) = self.accumulator.drain_first(queue, Some(known.epoch), cx.mono(), max_bytes) else { continue };
-            let batch = self.accumulator.batch(key).expect("a drained batch is not finished");
+            let batch = self.accumulator.batch(key).expect("a drained batch is unfinished");
             batch.tried_epoch = Some(known.epoch);
             batch.is_transactional = self.transactions.is_some();
             if let Some(sequences) = &mut self.sequences {
@@ -395,11 +402,11 @@ impl Sender {
             drained.push((queue, key));
             self.update_readiness(queue, cx);
         }
-        assert!(!drained.is_empty(), "a broker is drained because it leads a ready partition");
+        assert!(!drained.is_empty(), "a drained broker leads at least one ready partition");
         self.send_produce(broker, drained, cx);
     }
 
-    /// The queues of all topics, one after the other.
+    /// Returns the queue at index `nth`, counting through the partitions of all topics in order.
     fn nth_queue(&self, nth: u32) -> QueueId {
         let (mut topic, mut rest) = (0, nth);
         while rest >= self.partition_count(topic) {
@@ -418,7 +425,7 @@ impl Sender {
         let mut partitions = Vec::with_capacity(drained.len());
         for (queue, key) in &drained {
             let topic = self.metadata.topic(queue.topic());
-            let batch = self.accumulator.batch(*key).expect("a drained batch is not finished");
+            let batch = self.accumulator.batch(*key).expect("a drained batch is unfinished");
             cx.resume(batch.trail);
             if let Some(to) = topic.map(|topic| TopicPartition::new(topic, batch.partition.partition)) {
                 move_to_topic(batch, to, cx);
@@ -445,8 +452,8 @@ impl Sender {
             timeout: self.setup.config.request_timeout,
             partitions,
         };
-        // With acks=0 there is no answer, so a record counts as sent when it is written to the connection, whatever becomes of
-        // it.
+        // With `acks=0` the broker sends no response, so a send succeeds as soon as the request is written to the connection, even
+        // if the broker never receives it.
         if acks != Acks::None {
             let sent = drained.into_iter().map(|(queue, key)| self.sent_batch(queue, key)).collect();
             self.connections.send(broker, request.into(), ProducerRequest::Produce(sent), &mut self.timers, cx);
@@ -460,7 +467,7 @@ impl Sender {
         }
     }
 
-    /// Updates whether a partition is ready, or when it will be.
+    /// Recomputes whether a partition is ready to send, and sets a timer if it will become ready later.
     fn update_readiness(&mut self, queue: QueueId, cx: &Context<'_>) {
         let readiness = if self.may_send(queue) {
             let epoch = self.known_leader(queue).map(|known| known.epoch);
@@ -504,8 +511,8 @@ impl Sender {
     }
 }
 
-/// Batches are queued by topic name and sent to the topic that has this name now: the id is looked up when a request is built
-/// (KIP-516). So records that were queued for a deleted topic go to its successor.
+/// Redirects a batch to the topic that currently has the batch's topic name. Batches are queued by topic name, and the topic ID is
+/// looked up when the request is built (KIP-516). Records queued for a deleted topic therefore go to the recreated topic.
 fn move_to_topic(batch: &mut ProducerBatch, to: TopicPartition, cx: &mut Context<'_>) {
     let from = std::mem::replace(&mut batch.partition, to);
     if from == to {

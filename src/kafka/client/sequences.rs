@@ -1,15 +1,15 @@
-//! The identity of an idempotent producer, and the sequences of its batches (KIP-98).
+//! Assigns sequence numbers to an idempotent producer's batches (KIP-98).
 //!
-//! A broker stores a batch only if its first sequence follows the last one. So a batch that is sent again is stored once, and with
-//! five requests in flight none overtakes another.
+//! A broker appends a batch only if its base sequence directly follows the last sequence number that the broker stored for the
+//! producer. A retried batch is therefore stored only once, and batches cannot be reordered even with five requests in flight.
 //!
-//! After a gap that cannot be closed (records were given up) the producer begins a new epoch, in which sequences start at 0
-//! (KIP-360).
+//! If a batch fails permanently, it can leave a gap in the sequence numbers. The producer then bumps its epoch, which restarts the
+//! sequence numbers at 0 (KIP-360).
 //!
-//! Invariant: a batch keeps its sequence when it is sent again; only a new epoch gives it another one.
+//! Invariant: a retried batch keeps its sequence numbers. Batches are renumbered only after an epoch bump or, within a transaction,
+//! to fill the gap left by a rejected batch.
 //!
-//! Source: Kafka's `TransactionManager`, `TxnPartitionEntry`. Called by: sender.
-//!
+//! Source: Kafka's `TransactionManager` and `TxnPartitionEntry`.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -21,16 +21,16 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, ProducerFacts};
 use tribunal_model::ids::{ProducerEpoch, ProducerIdentity, Sequence};
 
-/// The batches with a sequence that are not finished, and the sequences of the next ones.
+/// The sequence number state of one partition, including its unfinished batches and the next sequence number.
 #[derive(Clone, Debug, Default)]
 struct PartitionSequences {
     identity: Option<ProducerIdentity>,
     next: Sequence,
     last_acknowledged: Option<Sequence>,
-    /// Unfinished batches, in the order of their sequences.
+    /// The unfinished batches, in sequence order.
     open: Vec<BatchKey>,
-    /// A batch was given up after it may have been stored. New ones wait until it is known whether there is a gap before this
-    /// sequence.
+    /// The sequence number that follows an expired batch that the broker may have stored. New batches wait until the producer knows
+    /// whether there is a gap before this sequence number.
     unresolved: Option<Sequence>,
 }
 
@@ -40,27 +40,27 @@ impl PartitionSequences {
         self.last_acknowledged.map_or(Sequence::FIRST, |last| last.plus(1))
     }
 
-    /// The open batches from this place on have sequences that are lower by `records`, and so have all later ones. Source: Kafka's
-    /// `TxnPartitionEntry.adjustSequencesDueToFailedBatch`.
+    /// Closes the gap left by a failed batch by subtracting `records` from the sequence numbers of all batches from index `from`
+    /// onward (Kafka's `TxnPartitionEntry.adjustSequencesDueToFailedBatch`).
     fn take_over(&mut self, from: usize, records: u32, accumulator: &mut Accumulator) {
         self.next = self.next.back(records);
         for key in self.open.iter().skip(from) {
-            let batch = accumulator.batch(*key).expect("open batches are not finished");
-            let producer = batch.producer.expect("open batches have a sequence");
+            let batch = accumulator.batch(*key).expect("an open batch is unfinished");
+            let producer = batch.producer.expect("an open batch has a sequence number");
             batch.set_producer(ProducerFacts { base_sequence: producer.base_sequence.back(records), ..producer });
             batch.is_renumbered = true;
         }
     }
 }
 
-/// Why a batch is not sent again.
+/// The reason why a batch is not retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RetryRefusal {
-    /// A broker refused it.
+    /// A broker rejected the batch.
     Refused,
-    /// It was sent as often as `retries` allows.
+    /// The batch has used up the attempts that `retries` allows.
     Exhausted,
-    /// `delivery.timeout.ms` is over.
+    /// The batch exceeded `delivery.timeout.ms`.
     Expired,
 }
 
@@ -68,9 +68,9 @@ pub(super) enum RetryRefusal {
 pub(super) struct Sequences {
     identity: Option<ProducerIdentity>,
     partitions: SortedMap<QueueId, PartitionSequences>,
-    /// The partitions for which a new epoch is needed.
+    /// The partitions that need an epoch bump.
     broken: SortedSet<QueueId>,
-    /// The epochs are given by the coordinator of the producer's transactions.
+    /// Whether the producer is transactional, in which case the transaction coordinator assigns its epochs.
     is_transactional: bool,
 }
 
@@ -79,7 +79,7 @@ impl Sequences {
         Self { is_transactional: true, ..Self::default() }
     }
 
-    /// The next transaction has this identity. No batch of the one before is left.
+    /// Sets the producer ID and epoch for the next transaction. All batches from the previous transaction must have finished.
     pub(super) fn begin_epoch(&mut self, identity: ProducerIdentity, cx: &mut Context<'_>) {
         self.identity = Some(identity);
         self.broken.clear();
@@ -87,7 +87,7 @@ impl Sequences {
         cx.emit(ClientFact::ProducerIdSet { id: identity.id, epoch: identity.epoch });
     }
 
-    /// Whether records of the transaction are missing, which no later batch can make up for.
+    /// Returns whether the current transaction has a sequence gap that later batches cannot fill.
     pub(super) fn has_gap(&mut self) -> bool {
         self.resolve();
         self.is_transactional && !std::mem::take(&mut self.broken).is_empty()
@@ -103,22 +103,22 @@ impl Sequences {
         self.renumber_broken(accumulator);
     }
 
-    /// Whether the first batch in the queue of a partition may be sent now.
+    /// Returns whether the first batch in a partition's queue may be sent now.
     pub(super) fn may_send(&self, partition: QueueId, key: BatchKey, batch: &ProducerBatch) -> bool {
         if self.identity.is_none() {
             return false;
         }
         let Some(sequences) = self.partitions.get(&partition) else { return true };
         if batch.producer.is_some() {
-            // It is sent again. Only the oldest one can succeed, so the others wait for it.
+            // Only the retry with the lowest sequence number can succeed, so later batches wait for it.
             return sequences.open.first().is_none_or(|first| *first == key);
         }
-        // Sequence 0 of a new epoch must not be stored before the batches of the old one.
+        // The first batch of a new epoch must not be stored before the remaining batches of the old epoch.
         let is_between_epochs = !sequences.open.is_empty() && sequences.identity != self.identity;
         !is_between_epochs && sequences.unresolved.is_none()
     }
 
-    /// Gives a batch the next sequence, unless it has one.
+    /// Assigns the next sequence numbers to a batch that does not have any yet.
     pub(super) fn number(&mut self, partition: QueueId, key: BatchKey, batch: &mut ProducerBatch) {
         let Some(identity) = self.identity.filter(|_| batch.producer.is_none()) else { return };
         let sequences = self.partitions.entry(partition).or_default();
@@ -130,12 +130,12 @@ impl Sequences {
         sequences.open.push(key);
     }
 
-    /// The unfinished batches of a partition, in the order of their sequences.
+    /// Returns a partition's unfinished batches in sequence order.
     pub(super) fn open(&self, partition: QueueId) -> &[BatchKey] {
         self.partitions.get(&partition).map_or(&[], |sequences| &sequences.open)
     }
 
-    /// A batch was split into `parts`, which share its sequences.
+    /// Replaces a batch with the `parts` that it was split into, which reuse its sequence numbers.
     pub(super) fn replace(&mut self, partition: QueueId, key: BatchKey, parts: &[BatchKey]) {
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
         if let Some(index) = sequences.open.iter().position(|open| *open == key) {
@@ -143,7 +143,7 @@ impl Sequences {
         }
     }
 
-    /// A batch with these sequences was stored; perhaps after the producer had given it up.
+    /// Records that the broker stored a batch, which may already have expired on the producer.
     pub(super) fn acknowledge(&mut self, partition: QueueId, key: BatchKey, producer: ProducerFacts, last: Sequence) {
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
         sequences.open.retain(|open| *open != key);
@@ -153,7 +153,7 @@ impl Sequences {
         }
     }
 
-    /// Whether a batch that was refused is sent again. May begin a new epoch.
+    /// Returns whether a rejected batch should be retried, and requests an epoch bump if the retry needs one.
     pub(super) fn is_retried(&mut self, partition: QueueId, batch: &ProducerBatch, code: ErrorCode) -> bool {
         let (Some(producer), true) = (batch.producer, code == ErrorCode::OutOfOrderSequenceNumber) else {
             return code.is_retriable();
@@ -161,9 +161,10 @@ impl Sequences {
         let Some(sequences) = self.partitions.get(&partition) else { return true };
         let is_next = producer.base_sequence == sequences.expected();
         match sequences.unresolved {
-            // One before it was refused, too, and comes first.
+            // An earlier batch was also rejected and will be retried first.
             None if batch.is_renumbered || !is_next => {}
-            // There is a gap, or will be: in a transaction only another epoch helps, which comes after its end.
+            // A transactional producer cannot recover from a sequence gap, because it gets a new epoch only after the transaction
+            // ends.
             _ if self.is_transactional => return false,
             Some(unresolved) if unresolved != producer.base_sequence => {}
             _ => {
@@ -173,7 +174,7 @@ impl Sequences {
         true
     }
 
-    /// A batch failed for good.
+    /// Updates the sequence state after a batch has failed permanently.
     pub(super) fn fail(
         &mut self,
         partition: QueueId,
@@ -186,15 +187,15 @@ impl Sequences {
         let Some(sequences) = self.partitions.get_mut(&partition) else { return };
         let place = sequences.open.iter().position(|open| *open == key);
         sequences.open.retain(|open| *open != key);
-        // An attempt before the present one had no result.
+        // Check whether an earlier attempt has already failed.
         let was_sent_again = batch.attempts > u32::from(batch.is_in_flight);
         match how {
-            // The epoch of a transaction is its coordinator's, so later batches take over the sequences of this one. Otherwise they would
-            // be refused, and the end of the transaction waits for them.
+            // A transactional producer cannot bump its own epoch, so later batches take over the failed batch's sequence numbers.
+            // Otherwise the broker would reject those batches, and the transaction cannot end until they complete.
             RetryRefusal::Refused if self.is_transactional => {
                 sequences.take_over(place.unwrap_or(sequences.open.len()), batch.record_count(), accumulator);
             }
-            // Its sequences will be missing, and every later batch would be refused.
+            // The failed batch leaves a sequence gap, so the broker would reject every later batch.
             RetryRefusal::Refused => {
                 self.broken.insert(partition);
             }
@@ -202,31 +203,33 @@ impl Sequences {
                 let next = producer.base_sequence.plus(batch.record_count());
                 sequences.unresolved = Some(sequences.unresolved.map_or(next, |known| known.max(next)));
             }
-            // It may have been stored. The next batch shows whether there is a gap.
+            // The broker may have stored the batch. The response to the next batch will show whether there is a gap.
             RetryRefusal::Expired | RetryRefusal::Exhausted => {}
         }
     }
 
-    /// Looks at the partitions with a batch that was given up. If all others have ended, it is known whether there is a gap.
+    /// Checks the partitions that have an unresolved expired batch. Once a partition's other batches have completed, the producer
+    /// can tell whether its sequence numbers have a gap.
     fn resolve(&mut self) {
         for (partition, sequences) in &mut self.partitions {
             if sequences.unresolved.is_none() || !sequences.open.is_empty() {
                 continue;
             }
             sequences.unresolved = None;
-            // A later batch was stored, so the one that was given up was stored, too.
+            // If a later batch was acknowledged, the broker must also have stored the expired batch. Otherwise the producer assumes
+            // a gap.
             if sequences.expected() != sequences.next {
                 self.broken.insert(*partition);
             }
         }
     }
 
-    /// Begins a new epoch if there is a gap. Returns whether batches may be sent now that had to wait.
+    /// Bumps the producer epoch if any partition has a sequence gap. Returns whether blocked batches may now be sendable.
     pub(super) fn settle(&mut self, accumulator: &mut Accumulator, cx: &mut Context<'_>) -> bool {
         let waited = self.partitions.values().any(|sequences| sequences.unresolved.is_some());
         self.resolve();
         let Some(identity) = self.identity.filter(|_| !self.broken.is_empty()) else { return waited };
-        // Kafka's epochs have 15 bits. After the last one the producer needs another id.
+        // A producer epoch has 15 bits, and the producer needs a new ID once the epochs are exhausted.
         if identity.epoch.0 >= i16::MAX.cast_unsigned() {
             self.identity = None;
             return true;
@@ -235,14 +238,14 @@ impl Sequences {
         true
     }
 
-    /// The unfinished batches of broken partitions begin at sequence 0 of the present epoch.
+    /// Renumbers the unfinished batches of each partition that has a sequence gap, starting at sequence 0 of the current epoch.
     fn renumber_broken(&mut self, accumulator: &mut Accumulator) {
         let Some(identity) = self.identity else { return };
         for partition in std::mem::take(&mut self.broken) {
             let sequences = self.partitions.entry(partition).or_default();
             let mut next = Sequence::FIRST;
             for key in &sequences.open {
-                let batch = accumulator.batch(*key).expect("open batches are not finished");
+                let batch = accumulator.batch(*key).expect("an open batch is unfinished");
                 batch.set_producer(ProducerFacts { id: identity.id, epoch: identity.epoch, base_sequence: next });
                 batch.is_renumbered = true;
                 next = next.plus(batch.record_count());

@@ -1,6 +1,4 @@
-//! The configuration of producers and consumers.
-//!
-//! Called by: the scenario, which creates it; the client's own files.
+//! The producer and consumer settings that a scenario provides.
 
 use super::application::ApplicationSetup;
 use super::calls::TransactionPlan;
@@ -11,54 +9,55 @@ use tribunal_model::time::Timestamp;
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProducerSetup {
     pub process: ProcessId,
-    /// Its name in the scenario.
+    /// The producer's name in the scenario.
     pub name: String,
-    /// The brokers it may ask first.
+    /// The bootstrap brokers.
     pub bootstrap: Vec<BrokerId>,
     pub config: ProducerConfig,
-    /// The topic it sends to.
+    /// The topic that the producer writes to.
     pub topic: String,
-    /// The one partition it sends to, if the scenario names it.
+    /// The partition for all of the producer's records, if the scenario specifies one.
     pub partition: Option<PartitionIndex>,
-    /// How the application makes transactions by itself; `None` if the scenario names its calls.
+    /// The plan for grouping records into transactions automatically, or `None` if the scenario lists the transactional calls
+    /// explicitly.
     pub transactions: Option<TransactionPlan>,
-    /// The historical rules in force.
+    /// The variants that select current or historical Kafka behavior.
     pub variants: Variants,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ConsumerSetup {
     pub process: ProcessId,
-    /// Its name in the scenario.
+    /// The consumer's name in the scenario.
     pub name: String,
-    /// The brokers it may ask first.
+    /// The bootstrap brokers.
     pub bootstrap: Vec<BrokerId>,
     pub config: ConsumerConfig,
-    /// The partitions it reads, if it does not subscribe.
+    /// The manually assigned partitions of a consumer that does not subscribe.
     pub assign: Vec<(String, PartitionIndex)>,
-    /// Where it begins.
+    /// The point in the log at which the consumer starts.
     pub from: StartFrom,
-    /// The topics it subscribes to, as a member of the group `group.id`.
+    /// The topics that the consumer subscribes to as a member of the group `group.id`.
     pub subscribe: Vec<String>,
-    /// The regular expression of topics it subscribes to.
+    /// The regular expression for a pattern subscription.
     pub pattern: Option<String>,
-    /// What the application does between polls.
+    /// The application's behavior between polls.
     pub application: ApplicationSetup,
-    /// The historical rules in force.
+    /// The variants that select current or historical Kafka behavior.
     pub variants: Variants,
 }
 
-/// Where a consumer starts to read.
+/// The point in the log at which a consumer starts reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartFrom {
-    /// At the committed offset of its group. Without one `auto.offset.reset` decides.
+    /// Start at the group's committed offset, or use `auto.offset.reset` if there is no committed offset.
     Configured,
-    /// At the log start offset.
+    /// Start at the log start offset.
     Beginning,
-    /// At the log end offset.
+    /// Start at the log end offset.
     End,
-    /// At this offset.
+    /// Start at the given offset.
     Offset(Offset),
-    /// At the first record that is as new as this, or newer.
+    /// Start at the first record whose timestamp is at or after the given timestamp.
     Timestamp(Timestamp),
 }

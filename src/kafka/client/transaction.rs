@@ -1,15 +1,20 @@
-//! The transactions of a producer: which calls of the application are allowed, and what has to be asked of the coordinator.
+//! The producer's transaction state machine, which validates the application's calls and decides which request to send next.
+//!
+//! The producer first obtains a producer ID and epoch from the transaction coordinator. Before transaction version 2, the producer
+//! must add each partition to the transaction before it writes to that partition. To commit or abort, the producer waits for its
+//! outstanding records and then sends EndTxn. After an abortable error the application must abort the transaction, and after a
+//! fatal error it must replace the producer.
 //!
 //! ```text
 //! initTransactions ──► Ready ──► InTransaction ──► Committing ──► Ready
 //!                                  │    └────────► Aborting ───► Ready
 //!                                  └─ an error ──► AbortableError ──► Aborting
-//! in any state:  another instance has the transactional.id ──► FatalError
+//! in any state:  another instance takes over the transactional.id ──► FatalError
 //! ```
 //!
-//! Invariant: a commit is asked for only after every record of the transaction is acknowledged.
+//! Invariant: the producer requests a commit only after every record in the transaction has been acknowledged.
 //!
-//! Source: Kafka's `TransactionManager`; KIP-98, KIP-360, KIP-447, KIP-588, KIP-890. Called by: the sender, which sends the requests.
+//! Source: Kafka's `TransactionManager`; KIP-98, KIP-360, KIP-447, KIP-588, KIP-890.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -20,21 +25,21 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ProducerState, TransactionCall, TransactionalId};
 use tribunal_model::ids::{BrokerId, ProducerIdentity};
 
-/// The result of a call that did not have to wait.
+/// The immediate result of a transactional call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CallResult {
     Done,
-    /// It returns when the coordinator has answered.
+    /// The call blocks until the coordinator responds.
     Waiting,
     Failed(ErrorCode),
-    /// The producer's state does not allow it.
+    /// The call is not allowed in the producer's current state.
     Illegal(ProducerState),
 }
 
-/// A request that is due.
+/// A transactional request that the producer needs to send.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TransactionRequest {
-    /// With the present identity the producer continues after an error (KIP-360).
+    /// An InitProducerId request. To recover from an error, the producer includes its current ID and epoch (KIP-360).
     Init {
         is_new: bool,
     },
@@ -47,7 +52,7 @@ pub(super) enum TransactionRequest {
 }
 
 impl TransactionRequest {
-    /// Whether the coordinator of the consumers' group has to answer it.
+    /// Returns whether the request goes to the group coordinator rather than the transaction coordinator.
     pub(super) fn is_for_group(self) -> bool {
         self == Self::CommitOffsets
     }
@@ -59,15 +64,16 @@ pub(super) struct TransactionManager {
     rules: TransactionRules,
     state: ProducerState,
     error: Option<ErrorCode>,
-    /// The call whose operation is under way. The application may have stopped waiting for it.
+    /// The call whose operation is in progress, even if the call itself has timed out.
     operation: Option<TransactionCall>,
-    /// The partitions that the coordinator knows, and those that it has to learn of. Not with version 2, where leaders do that.
+    /// The partitions that the coordinator has added to the transaction, while `unadded` holds those still to be added. Both sets
+    /// are unused in transaction version 2, where partition leaders add the partitions.
     added: SortedSet<QueueId>,
     unadded: SortedSet<QueueId>,
-    /// Those that the last request has named. Records for others may come while it is in flight, and its answer says nothing of them
-    /// (`pendingPartitionsInTransaction`).
+    /// The partitions in the last AddPartitionsToTxn request (`pendingPartitionsInTransaction`). The response does not cover
+    /// partitions that receive their first record while the request is in flight.
     asked: SortedSet<QueueId>,
-    /// Something was added to the transaction, so that it has to be ended at the coordinator.
+    /// Whether any partitions or offsets were added to the transaction, in which case the producer must send EndTxn.
     is_started: bool,
     offsets: Option<ConsumedOffsets>,
     are_offsets_added: bool,
@@ -112,14 +118,14 @@ impl TransactionManager {
         self.rules == TransactionRules::Version2
     }
 
-    /// The application calls. `offsets` belong to `sendOffsetsToTransaction`.
+    /// Applies a transactional call from the application. `offsets` is the argument of `sendOffsetsToTransaction`.
     pub(super) fn call(&mut self, call: TransactionCall, offsets: Option<ConsumedOffsets>) -> CallResult {
         let may_end = call == TransactionCall::Abort && self.state == ProducerState::AbortableError;
         if let Some(code) = self.error.filter(|_| !may_end) {
             return CallResult::Failed(code);
         }
-        // The application stopped waiting for this operation after `max.block.ms`, and waits again. Offsets that were not answered
-        // keep nobody from ending the transaction.
+        // After a call exceeds `max.block.ms`, the application may only repeat the same call. The exception is a pending
+        // `sendOffsetsToTransaction`, which does not prevent the transaction from ending.
         if let Some(operation) = self.operation.filter(|operation| *operation != TransactionCall::SendOffsets) {
             return if operation == call { CallResult::Waiting } else { CallResult::Illegal(self.state) };
         }
@@ -138,7 +144,8 @@ impl TransactionManager {
             TransactionCall::Abort => {
                 self.offsets = None;
                 self.unadded.clear();
-                // Without its producer id at the coordinator nothing is left to end, and only a new identity helps.
+                // If the coordinator no longer knows the producer ID, there is no transaction to abort, and the producer must
+                // reinitialize.
                 if self.error.take() == Some(ErrorCode::InvalidProducerIdMapping) {
                     (self.is_started, self.needs_new_epoch) = (false, true);
                 }
@@ -149,7 +156,7 @@ impl TransactionManager {
         CallResult::Waiting
     }
 
-    /// A record for this partition is part of the transaction.
+    /// Records that the transaction contains a record for the given partition.
     pub(super) fn note_partition(&mut self, partition: QueueId) {
         if self.is_version_2() {
             self.is_started = true;
@@ -158,12 +165,12 @@ impl TransactionManager {
         }
     }
 
-    /// Whether batches for a partition may be sent now.
+    /// Returns whether batches for the given partition may be sent now.
     pub(super) fn may_send(&self, partition: QueueId) -> bool {
         self.state != ProducerState::FatalError && (self.is_version_2() || self.added.contains(&partition))
     }
 
-    /// The request that is due. The end of a transaction waits for its records.
+    /// Returns the next request to send, if any. EndTxn is held back until all of the transaction's records have completed.
     pub(super) fn next_request(&self, has_unfinished_records: bool) -> Option<TransactionRequest> {
         match self.state {
             ProducerState::Initializing => return Some(TransactionRequest::Init { is_new: true }),
@@ -192,13 +199,13 @@ impl TransactionManager {
         }
     }
 
-    /// Whether the transaction can end without a request, because nothing was added to it.
+    /// Returns whether the transaction can end without a request because nothing was added to it.
     pub(super) fn ends_by_itself(&self, has_unfinished_records: bool) -> bool {
         let is_ending = matches!(self.state, ProducerState::Committing | ProducerState::Aborting);
         is_ending && !has_unfinished_records && self.next_request(false).is_none()
     }
 
-    /// The operation is done. Returns its call.
+    /// Completes the current operation and returns the call that started it.
     pub(super) fn complete(&mut self) -> Option<TransactionCall> {
         if self.state != ProducerState::InTransaction {
             self.state = ProducerState::Ready;
@@ -209,20 +216,21 @@ impl TransactionManager {
         self.operation.take()
     }
 
-    /// The error after which nothing can be sent any more (`true`), or nothing of this transaction.
+    /// Returns the error that currently prevents sending, and whether that error is fatal. A non-fatal error affects only the
+    /// current transaction.
     pub(super) fn standing_error(&self) -> Option<(ErrorCode, bool)> {
         let is_fatal = self.state == ProducerState::FatalError;
         self.error.filter(|_| is_fatal || self.state == ProducerState::AbortableError).map(|code| (code, is_fatal))
     }
 
-    /// The coordinator has ended the transaction. Returns whether that completes the call: before version 2, a producer with a gap in
-    /// its sequences needs a new epoch as well.
+    /// Records that the coordinator has ended the transaction, and returns whether the call is complete. Before transaction version
+    /// 2, a producer with a sequence gap must also obtain a new epoch.
     pub(super) fn note_ended(&mut self) -> bool {
         self.is_started = false;
         !self.needs_new_epoch
     }
 
-    /// The coordinator is asked to add the partitions that it does not know.
+    /// Records which partitions are included in the AddPartitionsToTxn request that is being sent.
     pub(super) fn note_partitions_asked(&mut self) {
         self.asked.clone_from(&self.unadded);
     }
@@ -237,7 +245,7 @@ impl TransactionManager {
         (self.are_offsets_added, self.is_started) = (true, true);
     }
 
-    /// The coordinator has added something that the application no longer wants. The transaction is open there all the same.
+    /// Records that the transaction is open on the coordinator, even though the request that opened it is now obsolete.
     pub(super) fn note_started(&mut self) {
         self.is_started = true;
     }
@@ -246,7 +254,8 @@ impl TransactionManager {
         self.is_started = true;
     }
 
-    /// A request was refused for good, or a record could not be sent. Returns the call that fails with it.
+    /// Moves the producer to an error state after a non-retriable request error or a failed send. Returns the call that fails as a
+    /// result.
     pub(super) fn fail(&mut self, code: ErrorCode) -> Option<TransactionCall> {
         let is_fatal = matches!(
             code,
@@ -261,26 +270,28 @@ impl TransactionManager {
         }
         let is_abortable = !is_fatal && self.state != ProducerState::Initializing;
         self.state = if is_abortable { ProducerState::AbortableError } else { ProducerState::FatalError };
-        // The first error is the one that the application has to know.
+        // Keep the first abortable error, because that is the error that the application needs to see.
         self.error = self.error.filter(|_| is_abortable).or(Some(code));
         self.offsets = None;
         self.unadded.clear();
         self.operation.take()
     }
 
-    /// A record could not be sent. Sequences are missing now, and before version 2 only a new epoch helps.
+    /// Records a failed send, which can leave a sequence gap. Before transaction version 2, the producer must request a new epoch
+    /// to recover from the gap.
     pub(super) fn note_failed_record(&mut self, code: ErrorCode, had_sequence: bool) -> Option<TransactionCall> {
-        // A leader's answer to a late batch. Only the coordinator knows whether the producer is fenced, and the next request asks it
-        // (KIP-588).
+        // A leader returns INVALID_TXN_STATE for a late batch. Treat the error as abortable, because only the coordinator knows
+        // whether the producer is fenced, and the next request will reveal that (KIP-588).
         let code = if code == ErrorCode::InvalidTxnState { ErrorCode::TransactionAbortable } else { code };
-        // Not if the transaction is being ended already (`TransactionManager.maybeTransitionToErrorState`): a batch that was given
-        // up then may still arrive, and its epoch is that of the next transaction, too (KAFKA-14053).
+        // Kafka does not bump the epoch if the transaction is already ending (`TransactionManager.maybeTransitionToErrorState`). An
+        // expired batch can then still arrive with the same epoch as the next transaction (KAFKA-14053).
         let is_ending = matches!(self.state, ProducerState::Committing | ProducerState::Aborting);
         self.needs_new_epoch |= !self.is_version_2() && had_sequence && !is_ending;
         self.fail(code)
     }
 
-    /// The identity for the next transaction is known: sequences begin anew.
+    /// Returns the new producer ID and epoch from an EndTxn response under transaction version 2. A new epoch restarts the sequence
+    /// numbers.
     pub(super) fn next_identity(&self, present: Option<ProducerIdentity>, answered: ProducerIdentity) -> Option<ProducerIdentity> {
         (self.is_version_2() && present != Some(answered)).then_some(answered)
     }
@@ -340,7 +351,7 @@ mod tests {
         }
     }
 
-    /// With version 2 the coordinator gives the next transaction an epoch of its own.
+    /// Covers only the original protocol, because in transaction version 2 the coordinator gives every transaction a new epoch.
     #[test]
     fn before_version_2_the_next_epoch_depends_on_when_a_record_failed() {
         let after_abort = |is_aborting_already| {

@@ -1,11 +1,11 @@
-//! An admin's operation on transactions: which broker to send what, step by step.
+//! Runs an admin operation on transactions as a sequence of requests.
 //!
-//! A question about a transactional id goes to its coordinator, which is looked up first (FindCoordinator). Questions about a
-//! partition's producers, and the marker for a hanging transaction, go to the partition's leader (Metadata). A list asks every
-//! broker.
+//! A request about a transactional ID goes to its transaction coordinator, which the admin client looks up with FindCoordinator. A
+//! request to describe a partition's producers or to abort a hanging transaction goes to the partition leader, which the client
+//! looks up with Metadata. To list transactions, the client queries every broker.
 //!
-//! Source: Kafka's `DescribeTransactionsHandler`, `ListTransactionsHandler`, `DescribeProducersHandler`,
-//! `AbortTransactionHandler`, `FenceProducersHandler`. Called by: admin.
+//! Source: Kafka's `DescribeTransactionsHandler`, `ListTransactionsHandler`, `DescribeProducersHandler`, `AbortTransactionHandler`
+//! and `FenceProducersHandler`.
 
 use std::collections::VecDeque;
 
@@ -20,15 +20,15 @@ use tribunal_model::protocol::{
     WriteTxnMarkersRequest,
 };
 
-/// An operation on transactions with its progress.
+/// An admin operation on transactions and its progress.
 #[derive(Clone, Debug)]
 pub(super) struct TransactionOperation {
     order: TransactionOrder,
-    /// The coordinator of the transactional id, once it is looked up.
+    /// The coordinator of the transactional ID, or `None` until it has been looked up.
     coordinator: Option<BrokerId>,
-    /// The partition and the broker to ask, which is its leader unless the order names another replica.
+    /// The partition and the broker to query. The broker is the partition leader unless the command specifies another replica.
     leader: Option<(TopicPartition, BrokerId)>,
-    /// The brokers that have not listed their transactions yet, once they are looked up.
+    /// The brokers that have not listed their transactions yet, or `None` until the brokers have been looked up.
     brokers: Option<VecDeque<BrokerId>>,
 }
 
@@ -37,7 +37,7 @@ impl TransactionOperation {
         Self { order, coordinator: None, leader: None, brokers: None }
     }
 
-    /// The API that the operation counts as.
+    /// Returns the API key under which the operation is reported.
     pub(super) fn api(&self) -> ApiKey {
         match &self.order {
             TransactionOrder::List => ApiKey::ListTransactions,
@@ -48,7 +48,7 @@ impl TransactionOperation {
         }
     }
 
-    /// The next request, and its broker; `None` if any broker can answer.
+    /// Returns the next request and the broker to send it to. The broker is `None` if any broker can handle the request.
     pub(super) fn next(&self) -> (Option<BrokerId>, Request) {
         let (id, request) = match &self.order {
             TransactionOrder::List => {
@@ -64,7 +64,7 @@ impl TransactionOperation {
                 return (Some(leader), self.leader_request(partition));
             }
             TransactionOrder::Describe(id) => (id, DescribeTransactionsRequest { ids: vec![id.clone()] }.into()),
-            // A new identity fences the producer that has the id, and aborts its transaction.
+            // InitProducerId bumps the epoch, which fences the current producer and aborts its transaction.
             TransactionOrder::Terminate { id, timeout } => {
                 (id, InitProducerIdRequest { transactional_id: Some(id.clone()), timeout: *timeout, present: None }.into())
             }
@@ -82,7 +82,7 @@ impl TransactionOperation {
                     producer: *producer,
                     is_commit: false,
                     coordinator_epoch: *coordinator_epoch,
-                    // The operator names the epoch that the open transaction has.
+                    // The operator supplies the producer epoch of the open transaction, so the marker does not bump the epoch.
                     is_epoch_newer: false,
                     partitions: vec![partition],
                 };
@@ -92,7 +92,7 @@ impl TransactionOperation {
         }
     }
 
-    /// Handles an answer.
+    /// Handles a response and returns the next action.
     pub(super) fn apply(&mut self, response: &Response) -> NextStep {
         match response {
             Response::Metadata(response) => self.apply_metadata(response),
@@ -124,7 +124,7 @@ impl TransactionOperation {
             let is_empty = response.brokers.is_empty();
             return if is_empty { NextStep::Retry(ErrorCode::CoordinatorNotAvailable) } else { NextStep::Continue };
         };
-        // Kafka differs: it waits for a topic that does not exist until `default.api.timeout.ms` is over.
+        // Kafka differs: it waits for a nonexistent topic until `default.api.timeout.ms` expires.
         let topic = response.topics.iter().find(|topic| topic.name == named.topic && topic.error.is_none());
         let known = topic.and_then(|topic| topic.partitions.iter().find(|known| known.partition == named.partition));
         let Some((topic, known)) = topic.zip(known) else { return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition)) };
@@ -141,7 +141,7 @@ impl TransactionOperation {
         NextStep::Continue
     }
 
-    /// A broker was lost, or was the wrong one: everything is looked up again.
+    /// Clears all lookup results after a disconnection or after a request reached the wrong broker.
     pub(super) fn reset(&mut self) {
         (self.coordinator, self.leader, self.brokers) = (None, None, None);
     }
@@ -151,7 +151,7 @@ fn on_error(code: ErrorCode) -> NextStep {
     if code.is_retriable() { NextStep::Retry(code) } else { NextStep::Done(Some(code)) }
 }
 
-/// The rows of an answer, as `kafka-transactions.sh` prints them; none for the look-ups before it, for a change, or for an error.
+/// Formats a response like the output of `kafka-transactions.sh`. Returns no rows for a lookup, a change or an error.
 pub(super) fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::ListTransactions(response) if response.error.is_none() => {

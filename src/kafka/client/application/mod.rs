@@ -1,17 +1,22 @@
-//! The application that a scenario declares around a consumer: it polls, processes the records, and commits. When it commits decides
-//! between at-most-once and at-least-once processing. It may write a result for each record to another topic.
+//! The consumer application that a scenario declares.
 //!
-//! | to understand | read |
+//! The application polls its consumer, processes the returned records, and commits their offsets. The timing of the commit
+//! determines the delivery guarantee. Committing before processing gives at-most-once delivery, because a crash skips the
+//! unprocessed records. Committing after processing gives at-least-once delivery, because a crash causes records to be reprocessed.
+//!
+//! The application can also write an output record to another topic for each input record. If it commits the output records and the
+//! input offsets in one transaction, processing is exactly-once.
+//!
+//! | Topic | File |
 //! |---|---|
-//! | the process: its consumer, its application and its producer | `reader` |
-//! | what an application does between polls | `processing` |
-//! | results and offsets in one transaction | `transacting` |
-//! | what it writes for the records it reads | `writing`, then `producer` beside this folder |
+//! | The process that contains the consumer, the application and the producer | `reader` |
+//! | Processing records between polls | `processing` |
+//! | Committing output records and offsets in one transaction | `transacting` |
+//! | Writing output records | `writing`, then `producer` in the parent directory |
 //!
-//! Called by: the scenario, which describes it; the world, which runs the process.
-//!
-//! Tests: situations in `tests/machines/golden/client` (`group_application_*`) and `tests/runs/scenario_groups.rs`. Its laws are
-//! the checks, under `scenarios/chaos/groups.toml`, `scenarios/chaos/transactions.toml`.
+//! Tests: golden scripts in `tests/machines/golden/client` (`group_application_*`) and scenarios in
+//! `tests/runs/scenario_groups.rs`. The checks verify the invariants when `scenarios/chaos/groups.toml` and
+//! `scenarios/chaos/transactions.toml` run.
 
 mod processing;
 pub(super) mod reader;
@@ -25,36 +30,36 @@ use tribunal_model::context::NewRecord;
 use tribunal_model::ids::PartitionIndex;
 use tribunal_model::time::Duration;
 
-/// What an application does between polls.
+/// Configures how an application processes records between polls.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApplicationSetup {
-    /// Processing time of one record.
+    /// The time needed to process one record.
     pub per_record: Duration,
-    /// Additional time per poll, after its records.
+    /// The additional time that the application spends after processing the records of each poll.
     pub per_poll: Duration,
     pub commit: CommitMode,
-    /// The application passes records to a worker thread and polls again at once. The consumer still commits what the previous
-    /// poll returned, although the worker may not have processed it.
+    /// Whether the application passes records to a worker thread and immediately polls again. The consumer still commits the
+    /// offsets from the previous poll, even if the worker has not processed those records yet.
     pub hands_over: bool,
-    /// The results that it writes to another topic.
+    /// The configuration for writing output records to another topic, if the application writes any.
     pub writes: Option<WriteSetup>,
 }
 
-/// What an application writes. A record counts as processed when its result is acknowledged, and a commit after processing waits
-/// for all results.
+/// Configures an application's output records. An input record counts as processed once its output record is acknowledged, and a
+/// commit after processing waits for all output records.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WriteSetup {
     pub topic: String,
-    /// The output partition, if the scenario names one.
+    /// The output partition, if the scenario specifies one.
     pub partition: Option<PartitionIndex>,
-    /// Write only for records whose value is a number greater than this.
+    /// If set, the application writes output only for records whose value is a number greater than this threshold.
     pub above: Option<i64>,
     pub config: ProducerConfig,
 }
 
 impl WriteSetup {
-    /// The result for a record: the same key, and a value that names the record's `place`. A tombstone for a tombstone. `None` if
-    /// nothing is to be written for it.
+    /// Returns the output record for an input record, or `None` if the input is filtered out. The output has the same key as the
+    /// input, and its value includes the input's location, `place`. A tombstone produces a tombstone.
     #[must_use]
     pub fn output(&self, place: &str, key: Option<&Bytes>, value: Option<&Bytes>) -> Option<NewRecord> {
         let text = value.map(|value| String::from_utf8_lossy(value));
@@ -67,26 +72,30 @@ impl WriteSetup {
     }
 }
 
-/// When an application commits its offsets.
+/// Determines when an application commits its offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommitMode {
     Never,
-    /// Every `auto.commit.interval.ms`, during a poll: what earlier polls returned (`enable.auto.commit`).
+    /// The consumer commits the offsets from earlier polls during a poll, once every `auto.commit.interval.ms`
+    /// (`enable.auto.commit`).
     Auto,
-    /// After each poll, before its records are processed; waits for the answer. At most once.
+    /// The application commits synchronously after each poll, before it processes the records. This mode gives at-most-once
+    /// delivery.
     BeforeProcessing,
-    /// After all records of a poll are processed; waits for the answer. At least once.
+    /// The application commits synchronously after it has processed all records from a poll. This mode gives at-least-once
+    /// delivery.
     AfterProcessing,
-    /// The same without waiting for the answer (`commitAsync`).
+    /// The application commits after it has processed all records from a poll, but does not wait for the response (`commitAsync`).
     AfterProcessingAsync,
-    /// After each record; waits for the answer.
+    /// The application commits synchronously after each record.
     EachRecord,
-    /// With the results of a poll, in one transaction. Exactly once.
+    /// The application commits the offsets and output records of each poll in one transaction. This mode gives exactly-once
+    /// processing.
     Transaction,
 }
 
 impl Default for ApplicationSetup {
-    /// No processing time, and commits by `enable.auto.commit`.
+    /// Returns an application that takes no processing time and relies on `enable.auto.commit`.
     fn default() -> Self {
         Self { per_record: Duration::ZERO, per_poll: Duration::ZERO, commit: CommitMode::Auto, hands_over: false, writes: None }
     }

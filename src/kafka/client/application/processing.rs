@@ -1,21 +1,19 @@
-//! What the application does between two polls: it processes the records one by one, and commits. A crash may come at any point:
-//! that is the difference between at-most-once and at-least-once processing.
+//! Record processing between two polls. The application processes the records one at a time and commits their offsets. Because the
+//! process can crash at any point, the timing of the commit decides between at-most-once and at-least-once delivery.
 //!
 //! ```text
-//! poll ──► [commit, before] ──► record ──► record ──► … ──► the poll's own time ──► [commit, after] ──► poll
-//!                                 └─ [commit, each]
-//! transaction:   see `transacting`
-//! writing:       … record ──► its result is sent … ──► [all results have ended] ──► [commit, after] ──► poll
-//! handing over:  poll ──► [commit] ──► poll …    and a worker beside it:  record ──► record ──► …
+//! poll ──► [commit before] ──► record ──► record ──► … ──► per-poll work ──► [commit after] ──► poll
+//!                                 └─ [commit each record]
+//! transaction:    see `transacting`
+//! with output:    … record ──► send output … ──► [wait for all output records] ──► [commit after] ──► poll
+//! with a worker:  poll ──► [commit] ──► poll …    while the worker runs:  record ──► record ──► …
 //! ```
 //!
-//! An application continues after a failed commit: the records are polled. Only one that commits before it processes drops them,
-//! because another member may have them. If a result cannot be written, the application continues as well, and that record does
-//! not count as processed.
+//! After a failed commit, the application normally continues with the records that it has already polled. An application that
+//! commits before processing discards them instead, because another group member may now own their partitions. If an output record
+//! cannot be written, the application also continues, but the input record does not count as processed.
 //!
-//! Invariant: records are processed in the order in which they were polled, each once per life of the process.
-//!
-//! Called by: the poll, deadlines, answers to commits.
+//! Invariant: records are processed in poll order, and each incarnation of the process handles a polled record once.
 
 use std::collections::VecDeque;
 
@@ -31,17 +29,17 @@ use tribunal_model::time::{Duration, Trail};
 /// A record that a poll returned.
 #[derive(Clone, Debug)]
 pub(super) struct PolledRecord {
-    /// The number of its partition in the consumer.
+    /// The consumer's local ID for the record's partition.
     pub(super) number: u32,
     pub(super) partition: TopicPartition,
     pub(super) offset: Offset,
-    /// The leader epoch in which it was written.
+    /// The leader epoch in which the record was written.
     pub(super) leader_epoch: LeaderEpoch,
-    /// The digest of key and value.
+    /// The digest of the record's key and value.
     pub(super) digest: Digest,
-    /// The result that the application writes for it.
+    /// The output record that the application writes for this record.
     pub(super) output: Option<Box<NewRecord>>,
-    /// The poll that returned it, which is the cause of what is done with it.
+    /// The poll that returned the record. That poll is recorded as the cause of the record's processing events.
     pub(super) polled: Trail,
 }
 
@@ -49,34 +47,34 @@ pub(super) struct PolledRecord {
 enum ApplicationState {
     Polling,
     Processing,
-    /// It does the work that is due once per poll.
+    /// The application is doing its per-poll work.
     Finishing,
-    /// It waits until all results are acknowledged or have failed, and then commits.
+    /// The application is waiting for all output records to succeed or fail before it commits.
     Writing,
-    /// It waits for the answer to a commit, and then continues with this.
+    /// The application is waiting for a commit response, after which it takes the given action.
     Committing(AfterCommit),
-    /// It waits for a call of its producer about the transaction.
+    /// The application is waiting for a transactional call on its producer to return.
     Transacting,
-    /// It has left the group, and ends when that is answered.
+    /// The application is leaving the group and exits when the coordinator responds.
     Ending,
 }
 
-/// What follows a commit.
+/// The action that the application takes after a commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum AfterCommit {
-    /// The remaining records of the poll.
+    /// Process the remaining records from the poll.
     Process,
     Poll,
-    /// The end of the process.
+    /// Close the consumer and exit the process.
     Close,
 }
 
-/// The application around a consumer.
+/// The state of the application that drives a consumer.
 #[derive(Clone, Debug)]
 pub(super) struct Application {
     state: ApplicationState,
     records: VecDeque<PolledRecord>,
-    /// The record whose result has to be acknowledged before its commit.
+    /// The input record that will be committed once its output record is acknowledged.
     to_commit: Option<PolledRecord>,
     handed_over: VecDeque<PolledRecord>,
     is_worker_busy: bool,
@@ -85,12 +83,13 @@ pub(super) struct Application {
     commit: CommitMode,
     hands_over: bool,
     reports: bool,
-    /// What the present transaction will commit.
+    /// The offsets that the current transaction will commit.
     consumed: Option<Box<ConsumedOffsets>>,
 }
 
 impl Application {
-    /// An application that polls. Its events include each processed record if it has a group or a setup of its own.
+    /// Creates an application that is ready to poll. The application emits an event for each processed record if it belongs to a
+    /// consumer group or has a non-default setup.
     pub(super) fn new(setup: &ApplicationSetup, has_group: bool) -> Self {
         Self {
             state: ApplicationState::Polling,
@@ -115,7 +114,7 @@ impl Application {
         self.state = ApplicationState::Transacting;
     }
 
-    /// Its transaction failed: the records of the poll will be read again.
+    /// Discards the polled records after a failed transaction. The consumer will fetch those records again.
     pub(super) fn drop_records(&mut self) {
         self.records.clear();
         self.consumed = None;
@@ -129,7 +128,7 @@ impl Application {
         self.commit == CommitMode::Transaction
     }
 
-    /// Whether records are processed one by one.
+    /// Returns whether the application processes and reports records individually.
     pub(super) fn tracks_records(&self) -> bool {
         self.reports
     }
@@ -137,7 +136,7 @@ impl Application {
 
 impl Consumer {
     // ANCHOR: process
-    /// Starts to process the records of one poll.
+    /// Starts processing the records from one poll.
     pub(super) fn process(&mut self, given: Vec<PolledRecord>, cx: &mut Context<'_>) {
         if !self.application.reports {
             return;
@@ -164,10 +163,10 @@ impl Consumer {
         self.continue_with(AfterCommit::Close, cx);
     }
 
-    /// Starts the next record, or the work that follows the last one.
+    /// Starts processing the next record, or starts the per-poll work if no records remain.
     pub(super) fn process_next(&mut self, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Processing;
-        // The consumer does not know of the worker: for it the records of this poll are done, and may be committed.
+        // The consumer is unaware of the worker thread, so it treats the records from this poll as processed and may commit them.
         if self.application.hands_over {
             let given = std::mem::take(&mut self.application.records);
             self.application.handed_over.extend(given);
@@ -193,7 +192,7 @@ impl Consumer {
         }
     }
 
-    /// Ends a record. Returns whether the application waits for its commit.
+    /// Finishes processing the current record. Returns whether the application must wait for the record's commit.
     fn finish_record(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(mut record) = self.application.records.pop_front() else { return false };
         self.finish_or_write(&mut record, cx);
@@ -209,7 +208,7 @@ impl Consumer {
         self.application.state != ApplicationState::Processing
     }
 
-    /// Continues an application that waited for its results, when all have ended.
+    /// Resumes an application that was waiting for its output records, once all of them have completed.
     pub(super) fn continue_after_writing(&mut self, cx: &mut Context<'_>) {
         if self.application.state != ApplicationState::Writing || self.is_writing() {
             return;
@@ -224,7 +223,7 @@ impl Consumer {
         }
     }
 
-    /// The processing time of a record, or of a poll, is over.
+    /// Called when the processing time for a record or a poll has elapsed.
     pub(super) fn on_record_processed(&mut self, cx: &mut Context<'_>) {
         match self.application.state {
             ApplicationState::Processing => {
@@ -238,13 +237,14 @@ impl Consumer {
             | ApplicationState::Committing(_)
             | ApplicationState::Transacting
             | ApplicationState::Ending => {
-                unreachable!("nothing is being processed")
+                unreachable!("the processing timer fired while the application was not processing")
             }
         }
     }
 
     // ANCHOR: commit-after
-    /// All records of a poll are processed, or passed to the worker. An application that commits now waits for its results first.
+    /// Called when all records from a poll have been processed or passed to the worker. If the application commits at this point,
+    /// it first waits for its output records.
     fn commit_after(&mut self, cx: &mut Context<'_>) {
         let waits = matches!(
             self.application.commit,
@@ -274,7 +274,8 @@ impl Consumer {
     }
     // ANCHOR_END: commit-after
 
-    /// Commits the positions and waits for the answer. Without positions there is nothing to wait for.
+    /// Commits the current positions and waits for the response. If no partition has a position, the application continues
+    /// immediately.
     pub(super) fn commit_and_wait(&mut self, next: AfterCommit, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Committing(next);
         self.kafka.start_poll_interval(cx);
@@ -283,7 +284,7 @@ impl Consumer {
         }
     }
 
-    /// Commits the offset after one record and waits for the answer.
+    /// Commits the offset that follows the given record and waits for the response.
     fn commit_record(&mut self, record: &PolledRecord, cx: &mut Context<'_>) {
         self.application.state = ApplicationState::Committing(AfterCommit::Process);
         if self.kafka.commit_one(record.number, record.offset.next(), record.leader_epoch, cx).is_none() {
@@ -291,10 +292,10 @@ impl Consumer {
         }
     }
 
-    /// The commit that the application waits for was answered, or has failed.
+    /// Resumes the application after its synchronous commit has succeeded or failed.
     pub(super) fn commit_is_answered(&mut self, is_stored: bool, cx: &mut Context<'_>) {
         if let ApplicationState::Committing(next) = self.application.state {
-            // At most once: the partitions may have a new owner, which reads the same records.
+            // To preserve at-most-once delivery, discard the records, because a new owner of the partitions may consume them too.
             if !is_stored && self.application.commit == CommitMode::BeforeProcessing {
                 self.application.records.clear();
             }
@@ -316,7 +317,7 @@ impl Consumer {
         }
     }
 
-    /// Starts the worker's next record.
+    /// Starts processing the next record on the worker thread.
     fn start_work(&mut self, cx: &mut Context<'_>) {
         while !self.application.is_worker_busy && !self.application.handed_over.is_empty() {
             self.application.is_worker_busy = true;
@@ -335,7 +336,7 @@ impl Consumer {
         }
     }
 
-    /// The worker's processing time of a record is over.
+    /// Called when the worker thread has finished processing a record.
     pub(super) fn on_worker_done(&mut self, cx: &mut Context<'_>) {
         self.finish_work(cx);
         self.start_work(cx);

@@ -1,10 +1,8 @@
-//! The process of a consumer that a scenario declares: Kafka's consumer, the application around it, and the producer that this
-//! application may write with.
+//! The consumer process that a scenario declares. The process contains a Kafka consumer, the application that drives it, and an
+//! optional producer for the application's output.
 //!
-//! The application has one thread: it polls, and does nothing else until the records of the poll are done with. Its other calls
-//! (subscribe, seek, commit, close …) wait until it is back.
-//!
-//! Called by: the world.
+//! The application is single-threaded, so after a poll it does nothing else until it has processed the returned records. Other
+//! calls, such as subscribe, seek, commit and close, are queued until processing finishes.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -23,12 +21,12 @@ use tribunal_model::context::{Command, ConsumerCommand, Context, Input, Machine,
 use tribunal_model::event::{Purpose, ReadRecord, TransactionCall};
 use tribunal_model::time::Instant;
 
-/// A consumer with its application.
+/// A consumer together with the application that drives it.
 #[derive(Clone, Debug)]
 pub struct Consumer {
     pub(super) kafka: KafkaConsumer,
     pub(super) application: Application,
-    /// The producer of its application.
+    /// The producer that writes the application's output records.
     pub(super) writer: Option<Box<ApplicationWriter>>,
     commands: VecDeque<ConsumerCommand>,
 }
@@ -39,7 +37,7 @@ impl Consumer {
         Self::with_assignors(setup, assign)
     }
 
-    /// The same, with other assignors than Kafka's.
+    /// Like [`Consumer::new`], but uses `assign` instead of Kafka's built-in assignors.
     #[must_use]
     pub fn with_assignors(setup: Arc<ConsumerSetup>, assign: Assign) -> Self {
         let mut kafka = KafkaConsumer::new(setup, assign);
@@ -51,7 +49,7 @@ impl Consumer {
         Self { kafka, application, writer, commands: VecDeque::new() }
     }
 
-    /// The first turn: subscribes as configured.
+    /// Subscribes to the configured topics when the process starts.
     fn begin(&mut self, cx: &mut Context<'_>) {
         self.kafka.schedule_auto_commit(cx);
         if self.application.is_transactional() {
@@ -78,14 +76,14 @@ impl Consumer {
         }
     }
 
-    /// Goes on with an application that waited for a commit, if that has ended.
+    /// Resumes the application if the commit that it was waiting for has completed.
     fn follow_commits(&mut self, cx: &mut Context<'_>) {
         for (_, code) in std::mem::take(&mut self.kafka.answered_commits) {
             self.commit_is_answered(code.is_none(), cx);
         }
     }
 
-    /// Lets the application poll and write until it is busy or nothing is left to do.
+    /// Lets the application poll and write output until it is busy or has nothing left to do.
     fn poll_and_write(&mut self, cx: &mut Context<'_>) {
         self.poll_while_idle(cx);
         while self.write(cx) {
@@ -93,16 +91,16 @@ impl Consumer {
         }
     }
 
-    /// Polls until there are no records or the application is busy.
+    /// Polls until no records remain or the application is busy.
     fn poll_while_idle(&mut self, cx: &mut Context<'_>) {
         while !self.application.is_busy() {
-            // A rebalance that waited for this poll goes on before anything else.
+            // First resume any rebalance that was waiting for this poll.
             self.kafka.handle_deferred_response(cx);
             if let Some(command) = self.commands.pop_front() {
                 self.handle_command(command, cx);
                 continue;
             }
-            // The group comes before the records: a partition that is revoked in this poll must not return any more.
+            // Handle group membership before records, because a partition that this poll revokes must not return any more records.
             self.kafka.poll_group(cx);
             if !self.poll_records(cx) {
                 break;
@@ -110,7 +108,7 @@ impl Consumer {
         }
     }
 
-    /// Gives the application the records of one poll. Returns whether there were any.
+    /// Passes the records from one poll to the application. Returns whether the poll returned any records.
     fn poll_records(&mut self, cx: &mut Context<'_>) -> bool {
         let max = usize::try_from(self.kafka.setup.config.max_poll_records).unwrap_or(usize::MAX).max(1);
         let polled = self.kafka.poll_records(max, cx);
@@ -146,22 +144,22 @@ impl Consumer {
     fn handle_command(&mut self, command: ConsumerCommand, cx: &mut Context<'_>) {
         match command {
             ConsumerCommand::Commit => self.commit_and_wait(AfterCommit::Poll, cx),
-            // Closing commits the last positions first. Otherwise the next owner would read again what was polled since the last
-            // auto-commit.
+            // Commit the final positions before closing. Otherwise the next owner would reprocess the records that were polled
+            // since the last auto-commit.
             ConsumerCommand::Close if self.kafka.auto_commits() => self.commit_and_wait(AfterCommit::Close, cx),
             ConsumerCommand::Close => self.close(cx),
             command => self.kafka.handle_command(command, cx),
         }
     }
 
-    /// Sends what is due. Returns whether that made a busy application ready to poll again.
+    /// Sends all requests that are due. Returns whether a busy application became ready to poll again as a result.
     fn send_due(&mut self, cx: &mut Context<'_>) -> bool {
         if cx.is_exiting() {
             return false;
         }
         let was_busy = self.application.is_busy();
         self.kafka.send_group(cx);
-        // A commit that cannot be sent has failed at once.
+        // A commit that cannot be sent fails immediately.
         self.follow_commits(cx);
         self.kafka.send_reads_and_metadata(cx);
         was_busy && !self.application.is_busy() && !cx.is_exiting()
@@ -185,7 +183,7 @@ impl Machine for Consumer {
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::Consume(command)) => self.commands.push_back(command),
             Input::Command(Command::ShutDown) => self.commands.push_back(ConsumerCommand::Close),
-            Input::Command(command) => unreachable!("the scenario reader gives consumers no such command as {command:?}"),
+            Input::Command(command) => unreachable!("scenario validation never sends {command:?} to a consumer"),
         }
         self.poll_and_write(cx);
         while self.send_due(cx) {
@@ -199,7 +197,7 @@ impl Machine for Consumer {
     }
 }
 
-/// Whether a message is for the producer of the application.
+/// Returns whether a message is addressed to the application's producer.
 fn is_for_writer(message: &Message) -> bool {
     match message {
         Message::Response { purpose, .. } | Message::Disconnected { purpose, .. } | Message::Unconnected { purpose, .. } => {

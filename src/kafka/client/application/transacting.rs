@@ -1,15 +1,15 @@
-//! An application that reads, writes results, and commits its offsets with them in one transaction: if any of it fails, none of it takes
-//! effect, and the same records are read again.
+//! The consume-transform-produce loop. The application commits its output records and its input offsets in one transaction. If any
+//! step fails, the transaction is aborted and the consumer reads the same input records again.
 //!
 //! ```text
-//! initTransactions ──► poll ──► beginTransaction ──► records and their results ──► sendOffsetsToTransaction ──► commitTransaction ──► poll
-//!                       ▲ back to the committed offsets ◄── abortTransaction ◄── an error
+//! initTransactions ──► poll ──► beginTransaction ──► process and send ──► sendOffsetsToTransaction ──► commitTransaction ──► poll
+//!                       ▲ rewind to the committed offsets ◄── abortTransaction ◄── an error
 //! ```
 //!
-//! Invariant: a position that was not committed with its results does not stay: after an error the consumer returns to the committed one.
-//! Otherwise the next transaction would skip the records of the failed one.
+//! Invariant: after an error, the consumer rewinds to its committed offsets. Otherwise the next transaction would skip the input
+//! records of the failed transaction.
 //!
-//! Source: KIP-447; the example of Kafka's `KafkaProducer.sendOffsetsToTransaction`. Called by: processing, writing.
+//! Source: KIP-447 and the example in the documentation of Kafka's `KafkaProducer.sendOffsetsToTransaction`.
 
 use super::processing::AfterCommit;
 use super::reader::Consumer;
@@ -19,7 +19,7 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ProducerState, TransactionCall};
 
 impl Consumer {
-    /// Calls the application's producer, and waits until the call returns.
+    /// Makes a transactional call on the application's producer and blocks the application until the call returns.
     pub(super) fn call_producer(&mut self, call: TransactionCall, cx: &mut Context<'_>) {
         let offsets = (call == TransactionCall::SendOffsets).then(|| self.application.take_consumed());
         self.application.wait_for_producer();
@@ -28,7 +28,7 @@ impl Consumer {
         }
     }
 
-    /// Goes on when a call of the producer has returned. Returns whether one has.
+    /// Resumes the application if a producer call has returned. Returns whether the application was resumed.
     pub(super) fn follow_producer(&mut self, cx: &mut Context<'_>) -> bool {
         let Some((call, error)) = self.writer.as_mut().and_then(|writer| writer.producer.sender.take_returned()) else {
             return false;
@@ -53,17 +53,17 @@ impl Consumer {
         true
     }
 
-    /// A call failed.
+    /// Recovers from a failed producer call by repeating the call, aborting the transaction or replacing the producer.
     fn recover_producer(&mut self, call: TransactionCall, code: ErrorCode, cx: &mut Context<'_>) {
         let state = self.writer.as_ref().and_then(|writer| writer.producer.sender.transaction_state());
         match state {
-            // The operation goes on. Only the same call may follow.
+            // The operation is still in progress after the timeout, so the application may only repeat the same call.
             Some(ProducerState::Initializing | ProducerState::Committing | ProducerState::Aborting)
                 if code == ErrorCode::RequestTimedOut =>
             {
                 self.call_producer(call, cx);
             }
-            // A record could not be sent. The application notices when it commits.
+            // The application will see the failed send when it tries to commit.
             Some(_) if call == TransactionCall::Send => {}
             Some(ProducerState::InTransaction | ProducerState::AbortableError) if call != TransactionCall::Abort => {
                 self.call_producer(TransactionCall::Abort, cx);
@@ -77,7 +77,7 @@ impl Consumer {
         }
     }
 
-    /// The producer cannot be used any more, and is replaced. The new one fences what is left of the old one.
+    /// Replaces a producer that is no longer usable. Initializing the new producer fences the old producer.
     pub(super) fn replace_producer(&mut self, cx: &mut Context<'_>) {
         if let Some(writer) = &mut self.writer {
             writer.producer.replace(cx);
@@ -85,7 +85,7 @@ impl Consumer {
         self.call_producer(TransactionCall::Init, cx);
     }
 
-    /// Reads on from the committed offsets, which do not cover the failed transaction.
+    /// Rewinds the consumer to its committed offsets, which do not include the failed transaction.
     fn return_to_committed(&mut self) {
         self.application.drop_records();
         self.drop_results();

@@ -1,11 +1,11 @@
-//! The results that an application writes for the records it reads, with a producer in the same process.
+//! Writes the application's output records with a producer that runs in the same process as the consumer.
 //!
-//! A record with a result is processed when the result is acknowledged, not when it is sent: until then no other process can see
-//! it. A record without a result is processed at once. If a result is not acknowledged, the record is given up.
+//! An input record counts as processed when its output record is acknowledged, because until then no other process can see the
+//! output. An input record that produces no output counts as processed immediately. If the output record is never acknowledged, the
+//! application abandons the input record.
 //!
-//! Invariant: each result ends once. A record counts as processed only if its result is acknowledged.
-//!
-//! Called by: processing, and every turn of the consumer.
+//! Invariant: each output record completes exactly once, and its input record counts as processed only if the output was
+//! acknowledged.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -20,7 +20,7 @@ use tribunal_model::event::{ClientFact, TransactionCall};
 use tribunal_model::ids::{Digest, Offset, SendId, TopicPartition};
 use tribunal_model::time::Instant;
 
-/// The record that a result was made from.
+/// The input record from which an output record was produced.
 #[derive(Clone, Copy, Debug)]
 struct SourceRecord {
     partition: TopicPartition,
@@ -28,18 +28,18 @@ struct SourceRecord {
     digest: Digest,
 }
 
-/// The producer of an application.
+/// The producer that writes an application's output records.
 #[derive(Clone, Debug)]
 pub(super) struct ApplicationWriter {
     pub(super) producer: Producer,
-    /// The results that have not ended, each with its record.
+    /// The pending sends, each with its input record.
     unfinished: SortedMap<SendId, SourceRecord>,
-    /// The records whose results are part of the open transaction.
+    /// The input records whose output belongs to the open transaction.
     in_transaction: Vec<SourceRecord>,
 }
 
 impl ApplicationWriter {
-    /// The producer that the application's setup asks for, if any.
+    /// Creates the output producer, or returns `None` if the application writes no output.
     pub(super) fn of(setup: &ConsumerSetup) -> Option<Box<Self>> {
         let writes = setup.application.writes.as_ref()?;
         let setup = ProducerSetup {
@@ -65,19 +65,19 @@ impl ApplicationWriter {
 }
 
 impl Consumer {
-    /// Passes an answer or a deadline to the producer.
+    /// Forwards a message or a timer expiration to the application's producer.
     pub(super) fn step_writer(&mut self, input: Input, cx: &mut Context<'_>) {
         if let Some(writer) = &mut self.writer {
             writer.producer.step(input, cx);
         }
     }
 
-    /// Whether any result has not ended.
+    /// Returns whether any output record is still pending.
     pub(super) fn is_writing(&self) -> bool {
         self.writer.as_ref().is_some_and(|writer| !writer.unfinished.is_empty())
     }
 
-    /// The processing of a record is over: writes its result, or reports it as processed if it has none.
+    /// Finishes an input record by sending its output record. If there is no output, reports the input record as processed.
     pub(super) fn finish_or_write(&mut self, record: &mut PolledRecord, cx: &mut Context<'_>) {
         cx.resume(record.polled);
         let read = SourceRecord { partition: record.partition, offset: record.offset, digest: record.digest };
@@ -85,7 +85,7 @@ impl Consumer {
         match (record.output.take(), &mut self.writer) {
             (Some(output), Some(writer)) => {
                 let output: NewRecord = *output;
-                // After an error the transaction takes no more records.
+                // A transaction that has failed accepts no more records.
                 if is_transactional && !writer.producer.sender.call(TransactionCall::Send, None, cx) {
                     writer.producer.sender.take_returned();
                     return;
@@ -102,7 +102,7 @@ impl Consumer {
         }
     }
 
-    /// Lets the producer send, and handles the results that have ended. Returns whether any has.
+    /// Lets the producer send its batches and handles completed sends. Returns whether a send or a transactional call completed.
     pub(super) fn write(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(writer) = &mut self.writer else { return false };
         writer.producer.make_progress(cx);
@@ -112,7 +112,7 @@ impl Consumer {
         for Completion { send, result, .. } in completions {
             let is_acknowledged = result.is_ok();
             match writer.unfinished.remove(&send) {
-                // Whether it counts is known when the transaction has ended.
+                // The input record counts as processed only if the transaction commits.
                 Some(read) if is_transactional => writer.in_transaction.push(read),
                 Some(read) if is_acknowledged => emit_processed(read, cx),
                 Some(SourceRecord { partition, offset, digest }) => {
@@ -127,13 +127,13 @@ impl Consumer {
         has_ended | self.follow_producer(cx)
     }
 
-    /// The transaction is committed, and with it the results.
+    /// Reports the input records of a committed transaction as processed.
     pub(super) fn report_results(&mut self, cx: &mut Context<'_>) {
         let results = self.writer.as_mut().map(|writer| std::mem::take(&mut writer.in_transaction));
         results.into_iter().flatten().for_each(|read| emit_processed(read, cx));
     }
 
-    /// The transaction has no effect.
+    /// Discards the pending output records of a transaction that did not commit.
     pub(super) fn drop_results(&mut self) {
         if let Some(writer) = &mut self.writer {
             writer.in_transaction.clear();

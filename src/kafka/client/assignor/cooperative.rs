@@ -1,9 +1,10 @@
-//! The cooperative sticky assignor: the sticky assignment in two rebalances. In the first, partitions that change their owner are
-//! assigned to no member: the old owner revokes them and joins again, and the second rebalance finds them free.
+//! The cooperative sticky assignor, which reaches the sticky assignment in two rebalances. The first rebalance leaves the
+//! partitions that must move unassigned, so their old owners revoke them and rejoin. The second rebalance assigns those partitions
+//! to their new owners.
 //!
-//! Invariant: a partition that a member still reports is assigned to its rightful owner or to no member.
+//! Invariant: a partition that any member still claims is either assigned to its valid owner or left unassigned.
 //!
-//! Source: Kafka's `CooperativeStickyAssignor.adjustAssignment`; KIP-429. Called by: [`super::assign`].
+//! Source: Kafka's `CooperativeStickyAssignor.adjustAssignment`; KIP-429.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +14,7 @@ use tribunal_model::event::MemberId;
 use tribunal_model::protocol::NamedPartition;
 
 // ANCHOR: cooperative
-/// Computes the assignment of this rebalance.
+/// Computes the sticky assignment and withholds the partitions that another member must revoke first.
 pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
     let mut assignment = sticky::assign(members, topics);
     let owners = owners(members);
@@ -22,7 +23,8 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
         owners.get(partition).and_then(|index| members.get(*index)).map(|member| &member.member)
     };
     for (member, partitions) in &mut assignment {
-        // The old owner still reads these partitions: the next rebalance assigns them, after it has revoked them.
+        // Withhold the partitions that another member is still consuming. The next rebalance assigns them after that member has
+        // revoked them.
         partitions.retain(|partition| !claimed.contains(partition) || rightful_owner(partition) == Some(member));
     }
     assignment

@@ -1,15 +1,19 @@
-//! The client-side assignors, with which the leader of a classic group computes the assignment.
+//! The client-side partition assignors of the classic group protocol.
 //!
-//! Invariant: each partition of a subscribed topic is assigned to exactly one of its subscribers. Every member is in the
-//! assignment, if only without partitions.
+//! During a rebalance, the coordinator sends every member's subscription to the group leader. The leader runs the assignor that the
+//! group selected and returns the resulting assignment in its SyncGroup request. The range and round-robin assignors ignore the
+//! previous assignment, while the sticky assignors move as few partitions as possible. The cooperative sticky assignor also lets
+//! members keep consuming during the rebalance.
 //!
-//! Source: Kafka's `ConsumerPartitionAssignor`, `AbstractPartitionAssignor`; KIP-429. Called by: the consumer that leads its
-//! group.
+//! Invariant: each partition of a subscribed topic is assigned to exactly one of the topic's subscribers, except while a
+//! cooperative rebalance is moving it. Every member appears in the assignment, even if it receives no partitions.
 //!
-//! Not modelled: racks (KIP-881), custom assignors.
+//! Source: Kafka's `ConsumerPartitionAssignor` and `AbstractPartitionAssignor`; KIP-429.
 //!
-//! Tests: plans of Kafka's own client in `tests/machines/assignors.rs`; a member that changes its assignment in
-//! `tests/machines/golden/client` (`group_cooperative_*`, `group_eager_*`).
+//! This module does not model rack-aware assignment (KIP-881) or custom assignors.
+//!
+//! Tests: `tests/machines/assignors.rs` compares assignments with those of Kafka's client. The golden scripts in
+//! `tests/machines/golden/client` (`group_cooperative_*`, `group_eager_*`) cover a member whose assignment changes.
 
 mod claims;
 mod cooperative;
@@ -25,17 +29,18 @@ use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::PartitionIndex;
 use tribunal_model::protocol::{NamedPartition, Subscription};
 
-/// A member, as the leader sees it.
+/// The group leader's view of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignorMember {
     pub member: MemberId,
-    /// `group.instance.id`. Static members are sorted by it, because it outlives the member id (KIP-345).
+    /// The member's `group.instance.id`. Static members are sorted by instance ID because it is stable when the member ID changes
+    /// (KIP-345).
     pub instance: Option<InstanceId>,
     pub subscription: Subscription,
 }
 
 impl AssignorMember {
-    /// Static members come first, by instance id, then the others by member id (Kafka's `MemberInfo.compareTo`).
+    /// Orders static members first, by instance ID, followed by dynamic members, by member ID (Kafka's `MemberInfo.compareTo`).
     fn sort_key(&self) -> (bool, String) {
         match &self.instance {
             Some(name) => (false, name.as_ref().clone()),
@@ -48,7 +53,7 @@ impl AssignorMember {
     }
 }
 
-/// All partitions of the subscribed topics, in order.
+/// Returns all partitions of the subscribed topics in sorted order.
 fn subscribed_partitions(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Vec<NamedPartition> {
     let subscribed = topics.iter().filter(|(topic, _)| members.iter().any(|member| member.is_subscribed_to(topic)));
     let each = |(topic, count): (&String, &u32)| {
@@ -58,13 +63,14 @@ fn subscribed_partitions(members: &[AssignorMember], topics: &BTreeMap<String, u
     subscribed.flat_map(each).collect()
 }
 
-/// The partitions of each member, in order.
+/// Maps each member to its sorted list of partitions.
 pub type Assignment = BTreeMap<MemberId, Vec<NamedPartition>>;
 
-/// The type of [`assign`].
+/// The function signature of [`assign`].
 pub type Assign = fn(strategy: Strategy, members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment;
 
-/// Computes the assignment. `topics` has the number of partitions of each topic; a topic that is missing is not assigned.
+/// Computes a group's assignment. `topics` maps each topic to its partition count, and topics that are not in the map are not
+/// assigned.
 #[must_use]
 pub fn assign(strategy: Strategy, members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
     match strategy {
@@ -75,7 +81,7 @@ pub fn assign(strategy: Strategy, members: &[AssignorMember], topics: &BTreeMap<
     }
 }
 
-/// Whether members keep their partitions while they join again (KIP-429).
+/// Returns whether the strategy lets members keep their partitions while they rejoin (KIP-429).
 #[must_use]
 pub fn is_cooperative(strategy: Strategy) -> bool {
     match strategy {

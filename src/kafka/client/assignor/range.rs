@@ -1,10 +1,10 @@
-//! The range assignor: divides the partitions of each topic into ranges, one for each subscriber. If they do not divide evenly,
-//! the first members get one more.
+//! The range assignor, which divides each topic's partitions into one contiguous range per subscriber. If the partitions do not
+//! divide evenly, the first members each get one extra partition.
 //!
-//! Invariant: two subscribers of a topic differ by at most one partition. Topics with the same subscribers and the same number of
-//! partitions are divided alike, so that records with the same key go to the same member.
+//! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. Topics with the same subscribers
+//! and partition count are divided identically, so records with the same key go to the same member.
 //!
-//! Source: Kafka's `RangeAssignor`. Called by: [`super::assign`].
+//! Source: Kafka's `RangeAssignor`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,9 +14,9 @@ use tribunal_model::protocol::NamedPartition;
 
 pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
     let mut in_order: Vec<&AssignorMember> = members.iter().collect();
-    // One order for all topics: partitions with the same number, of topics with the same subscribers, go to the same member.
+    // Use the same member order for every topic, so that topics with the same subscribers are co-partitioned.
     in_order.sort_by_cached_key(|member| member.sort_key());
-    // The subscribers of each topic, as indices into `in_order`.
+    // Collect the subscribers of each topic as indices into `in_order`.
     let mut subscribers: BTreeMap<&String, Vec<usize>> = topics.keys().map(|topic| (topic, Vec::new())).collect();
     for (index, member) in in_order.iter().enumerate() {
         for topic in member.subscription.topics.iter().collect::<BTreeSet<_>>() {
@@ -27,14 +27,13 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
     for (topic, partitions) in topics {
         let subscribers = subscribers.remove(topic).unwrap_or_default();
         let Some(count) = u32::try_from(subscribers.len()).ok().filter(|count| *count > 0) else { continue };
-        // The ranges of a topic do not depend on those of other topics, so the first members may get one more partition of every
-        // topic.
+        // Each topic is divided independently, so the first members may get an extra partition from every topic.
         let (each, remainder) = (partitions / count, partitions % count);
         let mut next = 0;
         for (index, number) in subscribers.into_iter().zip(0_u32..) {
             let end = next + each + u32::from(number < remainder);
             let run = (next..end).map(|index| NamedPartition { topic: topic.clone(), partition: PartitionIndex(index) });
-            assigned.get_mut(index).expect("the index is a member's").extend(run);
+            assigned.get_mut(index).expect("the index refers to a member").extend(run);
             next = end;
         }
         assert_eq!(next, *partitions, "the ranges cover the topic");

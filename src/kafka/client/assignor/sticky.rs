@@ -1,9 +1,9 @@
-//! The sticky assignor: as balanced as possible, and with as few moved partitions as that allows.
+//! The sticky assignor, which balances the assignment as evenly as possible and then minimizes the number of partitions that move.
 //!
-//! Invariant: members with the same subscription differ by at most one partition, and no partition moves without need.
+//! Invariant: if members have the same subscription, their partition counts differ by at most one. No partition moves
+//! unnecessarily.
 //!
-//! Source: Kafka's `AbstractStickyAssignor`; KIP-54, KIP-792 (the newest generation decides between conflicting reports). Called
-//! by: [`super::assign`], the cooperative assignor.
+//! Source: Kafka's `AbstractStickyAssignor`; KIP-54, KIP-792 (the highest generation wins when ownership claims conflict).
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -13,14 +13,15 @@ use super::{Assignment, AssignorMember, subscribed_partitions, uneven};
 use tribunal_model::protocol::NamedPartition;
 
 pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>) -> Assignment {
-    // The members are nearly always sorted. Only otherwise are they copied, with all their partitions.
+    // The members are almost always sorted already, so copy them and their partition lists only if they need sorting.
     let mut members = Cow::Borrowed(members);
     if !members.is_sorted_by_key(|member| &member.member) {
         members.to_mut().sort_by(|one, other| one.member.cmp(&other.member));
     }
     let all = subscribed_partitions(&members, topics);
     let owners = valid_owners(&members, &all);
-    // Most groups have equal subscriptions. Then a quota per member is enough, and much cheaper (KAFKA-9987).
+    // In most groups all members have the same subscription, so a much cheaper algorithm based on per-member quotas is sufficient
+    // (KAFKA-9987).
     let assigned = if have_equal_subscriptions(&members) {
         assign_evenly(members.len(), all, &owners)
     } else {
@@ -33,7 +34,7 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
     members.iter().map(|member| member.member.clone()).zip(assigned.into_iter().map(in_order)).collect()
 }
 
-/// The owners that may keep their partitions: the partition exists, and they still subscribe to its topic.
+/// Returns the previous owner of each partition that still exists, provided that the owner still subscribes to the topic.
 fn valid_owners(members: &[AssignorMember], all: &[NamedPartition]) -> Owners {
     let mut kept = owners(members);
     kept.retain(|partition, index| {
@@ -50,7 +51,8 @@ fn have_equal_subscriptions(members: &[AssignorMember]) -> bool {
     members.windows(2).all(|pair| matches!(pair, [one, other] if are_alike(one, other)))
 }
 
-/// With equal subscriptions each member keeps partitions up to its quota, and those below it get the rest in turn.
+/// Assigns partitions to members with identical subscriptions. Each member keeps its partitions up to the quota, and the remaining
+/// partitions are distributed round-robin among the members below the quota.
 fn assign_evenly(count: usize, all: Vec<NamedPartition>, owners: &Owners) -> Vec<Vec<NamedPartition>> {
     let Some(quota) = all.len().checked_div(count) else { return Vec::new() };
     let mut remainder = all.len() - quota * count;
@@ -59,10 +61,10 @@ fn assign_evenly(count: usize, all: Vec<NamedPartition>, owners: &Owners) -> Vec
         assigned.get_mut(*index).expect("owners are members").push(partition.clone());
     }
     for partitions in &mut assigned {
-        // Only `remainder` members may have one partition more than the quota; the others give up what exceeds it.
+        // Only `remainder` members may exceed the quota, and only by one partition. All other excess partitions are reassigned.
         let is_larger = partitions.len() > quota && remainder > 0;
         remainder -= usize::from(is_larger);
-        // The partitions with the highest numbers are given up, so that they come from all topics and not from one
+        // Release the highest-numbered partitions first, so that the released partitions are spread across all topics
         // (`AbstractStickyAssignor`).
         partitions.sort_unstable_by(|one, other| (one.partition, &one.topic).cmp(&(other.partition, &other.topic)));
         partitions.truncate(quota + usize::from(is_larger));
@@ -80,7 +82,7 @@ fn assign_rest(assigned: &mut [Vec<NamedPartition>], all: Vec<NamedPartition>, q
     let mut below_quota = of_size(|len, quota| len < quota);
     let mut at_quota = of_size(|len, quota| len == quota);
     for partition in all.into_iter().filter(|partition| kept.binary_search(partition).is_err()) {
-        // Members below the quota come first: if others got one more before, the last members would stay below it.
+        // Fill the members below the quota first. Otherwise too few partitions might remain to bring every member up to the quota.
         let receiver = below_quota.pop_front().or_else(|| at_quota.pop_front()).expect("the quotas add up to all partitions");
         let partitions = assigned.get_mut(receiver).expect("receivers are members");
         partitions.push(partition);

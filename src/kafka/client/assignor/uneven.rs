@@ -1,15 +1,15 @@
-//! The sticky assignment for members with different subscriptions.
+//! The sticky assignment algorithm for members with different subscriptions.
 //!
-//! The assignment is a flow: a partition moves from its holder to another subscriber, along a chain of members if necessary. A
-//! chain that improves the balance, or reduces the number of moved partitions, is a cycle of negative cost in a graph of the
-//! members and one more node, which accounts for the loads at both ends of the chain. Such cycles are applied as long as there
-//! are any; then no assignment is better.
+//! The algorithm treats assignment as a minimum-cost flow problem, in which partitions move between subscribers along chains of
+//! members. The graph has one node per member and an extra node that accounts for the load at both ends of a chain. A chain that
+//! improves the balance or reduces the number of moved partitions forms a negative-cost cycle in this graph. The algorithm applies
+//! such cycles until none remain, at which point the assignment is optimal.
 //!
-//! Invariant: no other assignment has a smaller sum of squared loads, and none that is as balanced moves fewer partitions away
-//! from their owners.
+//! Invariant: the result minimizes the sum of squared member loads. Among equally balanced assignments, the result moves the fewest
+//! partitions away from their previous owners.
 //!
-//! Kafka differs: `AbstractStickyAssignor` moves one partition at a time as long as that helps; its result may be less balanced,
-//! or move more partitions. Called by: the sticky assignor.
+//! Kafka differs: `AbstractStickyAssignor` greedily moves one partition at a time, so its result can be less balanced or move more
+//! partitions.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use super::AssignorMember;
 use super::claims::Owners;
 use tribunal_model::protocol::NamedPartition;
 
-/// A partition with its topic's subscribers, its former owner, and its present holder.
+/// A partition, with the subscribers of its topic, its previous owner and the member that currently holds it.
 struct MovablePartition {
     partition: NamedPartition,
     subscribers: Vec<usize>,
@@ -25,7 +25,7 @@ struct MovablePartition {
     holder: usize,
 }
 
-/// An edge: moving `item` from one member to another. Edges from and to the additional node move no item.
+/// A graph edge that moves the partition `item` from one member to another. Edges to and from the extra node move no partition.
 #[derive(Clone, Copy)]
 struct MoveEdge {
     from: usize,
@@ -34,13 +34,13 @@ struct MoveEdge {
     item: Option<usize>,
 }
 
-/// The partitions of each member, in the members' order.
+/// Computes the partitions of each member, in the same order as `members`.
 pub(super) fn assigned(members: &[AssignorMember], all: Vec<NamedPartition>, owners: &Owners) -> Vec<Vec<NamedPartition>> {
     let mut items = initial_assignment(members, all, owners);
     while let Some(cycle) = find_negative_cycle(&edges(&items, members.len()), members.len() + 1) {
         for edge in cycle {
             if let Some(item) = edge.item.and_then(|number| items.get_mut(number)) {
-                assert_eq!(item.holder, edge.from, "an item moves away from its holder");
+                assert_eq!(item.holder, edge.from, "a partition can only move away from its current holder");
                 item.holder = edge.to;
             }
         }
@@ -52,8 +52,8 @@ pub(super) fn assigned(members: &[AssignorMember], all: Vec<NamedPartition>, own
     assigned
 }
 
-/// The initial assignment: owners keep their partitions, and each free partition goes to the subscriber with the least load;
-/// first those with the fewest subscribers.
+/// Builds the initial assignment, in which previous owners keep their partitions and each unowned partition goes to its least
+/// loaded subscriber.
 fn initial_assignment(members: &[AssignorMember], all: Vec<NamedPartition>, owners: &Owners) -> Vec<MovablePartition> {
     let mut loads = vec![0_u32; members.len()];
     let mut items = Vec::with_capacity(all.len());
@@ -70,7 +70,7 @@ fn initial_assignment(members: &[AssignorMember], all: Vec<NamedPartition>, owne
             None => free.push((subscribers, partition)),
         }
     }
-    // Partitions with few possible members come first: the others can still go elsewhere when those are assigned.
+    // Assign the partitions with the fewest subscribers first, because the remaining partitions have more alternatives.
     free.sort_by_key(|(subscribers, _)| subscribers.len());
     for (subscribers, partition) in free {
         let least = subscribers.iter().copied().min_by_key(|index| loads.get(*index).copied());
@@ -82,10 +82,10 @@ fn initial_assignment(members: &[AssignorMember], all: Vec<NamedPartition>, owne
 }
 
 fn add_load(loads: &mut [u32], index: usize) {
-    *loads.get_mut(index).expect("the index is a member's") += 1;
+    *loads.get_mut(index).expect("the index refers to a member") += 1;
 }
 
-/// The cheapest edge between any two members, and the edges that account for the loads.
+/// Returns the cheapest edge between each pair of members, plus the edges that account for member loads.
 fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
     let mut cheapest: BTreeMap<(usize, usize), MoveEdge> = BTreeMap::new();
     let mut loads = vec![0_u32; members];
@@ -93,7 +93,7 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
         let from = item.holder;
         add_load(&mut loads, from);
         for to in item.subscribers.iter().copied().filter(|to| *to != from) {
-            // Taking a partition away from its former owner costs 1, returning it gains 1.
+            // Moving a partition away from its previous owner costs 1, and moving it back costs -1.
             let cost = i64::from(item.owner == Some(from)) - i64::from(item.owner == Some(to));
             let edge = MoveEdge { from, to, cost, item: Some(number) };
             let known = cheapest.entry((from, to)).or_insert(edge);
@@ -102,11 +102,11 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
             }
         }
     }
-    // Balance comes first: it outweighs all moves together.
-    let weight = i64::try_from(items.len()).expect("a group has fewer partitions") + 1;
+    // Balance has priority, so its weight exceeds the cost of moving every partition.
+    let weight = i64::try_from(items.len()).expect("the partition count fits in an i64") + 1;
     let counted = loads.into_iter().enumerate().flat_map(|(index, size)| {
         let size = i64::from(size);
-        // A member's squared load grows by 2n + 1 with one more partition, and shrinks by 2n - 1 with one less.
+        // A member's squared load grows by 2n + 1 when it gains a partition and shrinks by 2n - 1 when it loses a partition.
         let wins = MoveEdge { from: index, to: members, cost: weight * (2 * size + 1), item: None };
         let loses = MoveEdge { from: members, to: index, cost: weight * (1 - 2 * size), item: None };
         [wins, loses]
@@ -114,7 +114,7 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
     cheapest.into_values().chain(counted).collect()
 }
 
-/// A cycle of negative cost, if there is one (Bellman-Ford).
+/// Finds a negative-cost cycle with the Bellman-Ford algorithm. Returns `None` if the graph has no such cycle.
 fn find_negative_cycle(edges: &[MoveEdge], nodes: usize) -> Option<Vec<MoveEdge>> {
     let mut costs = vec![0_i64; nodes];
     let mut arrived: Vec<Option<MoveEdge>> = vec![None; nodes];
@@ -132,7 +132,8 @@ fn find_negative_cycle(edges: &[MoveEdge], nodes: usize) -> Option<Vec<MoveEdge>
         }
         last?;
     }
-    // A node whose cost still decreases after that many rounds is reached from a cycle: going back far enough leads into it.
+    // A node whose cost still decreases in the last round is reachable from a negative cycle, so following its predecessors leads
+    // into that cycle.
     let back = |node: usize| arrived.get(node).copied().flatten();
     let mut start = last?;
     for _ in 0..nodes {

@@ -1,6 +1,4 @@
-//! Dispatches the answers, lost connections and timers of a consumer.
-//!
-//! Called by: the consumer's turn.
+//! Dispatches a consumer's responses, disconnections and timers to their handlers.
 
 use super::KafkaConsumer;
 use crate::client::connection::{ClientTimer, GroupTimer, broker};
@@ -12,13 +10,13 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::{BrokerId, CorrelationId, ProcessId};
 use tribunal_model::protocol::Response;
 
-/// A request in flight, except those to the group's coordinator.
+/// An in-flight consumer request that is not addressed to the group coordinator.
 #[derive(Clone, Debug)]
 pub(super) enum ConsumerRequest {
     Metadata,
-    /// Fetch of these partitions.
+    /// A Fetch request for the given partitions.
     Fetch(Vec<RequestedPartition>),
-    /// ListOffsets or OffsetForLeaderEpoch for these partitions.
+    /// A ListOffsets or OffsetForLeaderEpoch request for the given partitions.
     LookUp(Vec<LookedUp>),
     FindCoordinator,
 }
@@ -62,7 +60,7 @@ impl KafkaConsumer {
                 }
             }
             (ConsumerRequest::FindCoordinator, Response::FindCoordinator(response)) => self.apply_coordinator(response, cx),
-            (sent, response) => unreachable!("{from} answered {sent:?} with API {}", response.api() as u8),
+            (sent, response) => unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8),
         }
     }
 
@@ -70,8 +68,8 @@ impl KafkaConsumer {
         let Some(group) = &mut self.group else { return };
         let Some(sent) = group.connections.answered(from, correlation, &mut self.timers, cx) else { return };
         match (sent, response) {
-            // A rebalance makes progress only during a poll, as in Kafka: while the application is busy, the answer waits for the
-            // next poll.
+            // As in Kafka, a rebalance only makes progress during a poll. If the application is busy, the response is deferred
+            // until the next poll.
             (sent @ (GroupRequest::Join | GroupRequest::Sync(_)), response) if self.is_application_busy => {
                 self.deferred_response = Some((from, sent, Box::new(response.clone())));
             }
@@ -86,21 +84,21 @@ impl KafkaConsumer {
                 self.apply_fetched_offsets(from, &numbers, response, cx);
             }
             (GroupRequest::Commit(number), Response::OffsetCommit(response)) => self.apply_committed(from, number, response, cx),
-            (sent, response) => unreachable!("{from} answered {sent:?} with API {}", response.api() as u8),
+            (sent, response) => unreachable!("{from} responded to {sent:?} with API {}", response.api() as u8),
         }
     }
 
-    /// Handles the answer that arrived while the application was busy.
+    /// Handles the JoinGroup or SyncGroup response that arrived while the application was busy.
     pub(in crate::client) fn handle_deferred_response(&mut self, cx: &mut Context<'_>) {
         let Some((from, sent, response)) = self.deferred_response.take() else { return };
         match (sent, *response) {
             (GroupRequest::Join, Response::JoinGroup(response)) => self.apply_joined(from, &response, cx),
             (GroupRequest::Sync(generation), Response::SyncGroup(response)) => self.apply_synced(from, generation, &response, cx),
-            (sent, response) => unreachable!("{sent:?} was answered with API {}", response.api() as u8),
+            (sent, response) => unreachable!("{sent:?} received a response for API {}", response.api() as u8),
         }
     }
 
-    /// The connection to a broker was closed, by the broker or because a request timed out.
+    /// Handles a connection that was closed by the broker or by a request timeout.
     fn handle_lost(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         self.metadata.request_update();
         for sent in self.connections.lost(broker, &mut self.timers, cx) {
@@ -110,8 +108,8 @@ impl KafkaConsumer {
                     self.fetching = self.fetching.without(broker);
                     for wanted in wanted {
                         let Some(assigned) = self.assigned.get_mut(&wanted.number) else { continue };
-                        // The follower may be down for good. Without this the consumer would return to it until its time as the
-                        // preferred replica is over (`AbstractFetch.handleFetchFailure`).
+                        // The preferred read replica may be permanently down, so clear it instead of retrying until the preference
+                        // expires (`AbstractFetch.handleFetchFailure`).
                         assigned.preferred.take_if(|(replica, _)| *replica == broker);
                     }
                 }
@@ -126,7 +124,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Handles a timer of the consumer that is due.
+    /// Handles an expired consumer timer.
     pub(in crate::client) fn handle_timer(&mut self, timer: ClientTimer, cx: &mut Context<'_>) {
         match timer {
             ClientTimer::Request(broker) => {
@@ -140,7 +138,7 @@ impl KafkaConsumer {
                 }
             }
             ClientTimer::Group(timer) => self.handle_group_deadline(timer, cx),
-            // Commits and metadata requests that are due are sent at the end of every turn. A consumer has no other timers.
+            // Pending commits and metadata requests are sent at the end of every `step` call. The consumer uses no other timers.
             _ => {}
         }
     }
@@ -157,7 +155,7 @@ impl KafkaConsumer {
             GroupTimer::PollInterval => self.handle_poll_overdue(cx),
             GroupTimer::Commit => self.commits.end_backoff(),
             GroupTimer::CommitTimeout => self.time_out_commits(ErrorCode::RequestTimedOut, cx),
-            // Requests that are due are sent at the end of every turn.
+            // Requests that are due are sent at the end of every `step` call.
             GroupTimer::Find | GroupTimer::Rejoin | GroupTimer::Heartbeat | GroupTimer::OffsetFetch => {}
         }
     }

@@ -1,11 +1,10 @@
-//! The consumer as a member of the classic protocol: what polls, heartbeats and the coordinator's answers lead to.
+//! Drives a consumer through the classic group protocol in response to polls, timers and coordinator responses.
 //!
-//! If a poll finds that the member has to join, it first commits and revokes partitions (all of them under the eager protocol,
-//! under the cooperative one only those of topics it no longer subscribes to), then sends JoinGroup. Between polls only
-//! heartbeats are sent.
+//! When a poll finds that the member must rejoin, the member commits its offsets, revokes partitions and sends JoinGroup. Under the
+//! eager protocol the member revokes all of its partitions. Under the cooperative protocol the member revokes only the partitions
+//! of topics that it no longer subscribes to. Between polls, the member sends only heartbeats.
 //!
-//! Source: Kafka's `AbstractCoordinator`, `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429. Called by: the poll, answers,
-//! deadlines.
+//! Source: Kafka's `AbstractCoordinator` and `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429.
 
 use crate::client::consumer::commits::CommitId;
 use tribunal_model::sorted::SortedMap;
@@ -32,14 +31,14 @@ impl KafkaConsumer {
         }
     }
 
-    /// The part of a poll that concerns the group.
+    /// Advances the classic group protocol during a poll.
     pub(super) fn poll_classic(&mut self, cx: &mut Context<'_>) {
         if !self.is_subscribed() {
             return;
         }
         let Some(member) = self.classic() else { return };
         match member.state.clone() {
-            // The generation of this assignment has ended: other members may have been assigned the partitions since.
+            // The assignment belongs to a generation that has ended, so its partitions may already belong to other members.
             JoinState::Synced(_, Some(_)) if member.needs_rejoin => member.join_again(),
             JoinState::Assigning(response, metadata_version) => self.assign_when_topics_known(*response, metadata_version, cx),
             JoinState::Synced(assignment, metadata_version) => {
@@ -56,8 +55,8 @@ impl KafkaConsumer {
     fn join(&mut self, cx: &mut Context<'_>) {
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();
         let is_reachable = self.group.as_ref().is_some_and(|group| group.reachable().is_some());
-        // The topics of a pattern are known only with metadata that is newer than the subscription. A member that joined before
-        // would have to join again at once.
+        // A pattern subscription can only be resolved with metadata fetched after subscribing. A member that joined without that
+        // metadata would have to rejoin immediately.
         if is_backing_off || !is_reachable || !self.knows_subscribed_topics() || !self.prepare_to_join(cx) {
             return;
         }
@@ -67,15 +66,16 @@ impl KafkaConsumer {
         let ProtocolMember::Classic(member) = &mut group.member else { return };
         let request = member.join(&group.identity, config, &topics, &owned);
         let timeout = join_timeout(config);
-        // A member that waits for the answer to JoinGroup does not expire, so it sends no heartbeats
+        // A member's session does not expire while it waits for a JoinGroup response, so heartbeats stop until the response arrives
         // (`ClassicGroupMember.hasSatisfiedHeartbeat`).
         self.timers.cancel(ClientTimer::Group(GroupTimer::Heartbeat));
         self.timers.cancel(ClientTimer::Group(GroupTimer::Session));
         let is_sent = self.send_to_coordinator(request.into(), GroupRequest::Join, timeout, cx);
-        assert!(is_sent, "the coordinator was available in this turn");
+        assert!(is_sent, "the coordinator was just checked to be reachable");
     }
 
-    /// Commits, if auto-commit is on, and revokes the partitions that the member may not keep. Returns whether that is done.
+    /// Commits offsets if auto-commit is enabled, then revokes the partitions that the member may not keep. Returns whether the
+    /// member is ready to join.
     fn prepare_to_join(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(member) = self.classic() else { return false };
         if member.is_prepared {
@@ -83,11 +83,12 @@ impl KafkaConsumer {
         }
         let (has_lost, is_eager, last_commit) = (member.generation < 0, !member.is_cooperative(), member.last_commit);
         if has_lost {
-            // Other members may read the partitions by now, so they are lost and not revoked: nothing may be committed for them.
+            // Other members may already own the partitions, so report them as lost rather than revoked and do not commit their
+            // offsets.
             self.release_all(RemovalReason::Lost, cx);
         } else {
-            // Eager members give up everything, so that the assignor may assign any partition to any member. Cooperative members
-            // go on reading what they still subscribe to (KIP-429).
+            // An eager member revokes all of its partitions, so that the assignor can move any partition. A cooperative member
+            // keeps consuming the topics that it still subscribes to (KIP-429).
             let unwanted = |name: &str| !self.subscribed_topics().iter().any(|subscribed| subscribed == name);
             let to_revoke = self.numbers_of(|assigned| is_eager || self.metadata.name(assigned.topic).is_none_or(unwanted));
             if !self.may_revoke(&to_revoke) {
@@ -96,8 +97,8 @@ impl KafkaConsumer {
             }
             if last_commit.is_none() && self.auto_commits() && self.may_commit().is_ok() {
                 let commit = self.commit_positions(CommitWaiter::Member, cx);
-                // Records that were polled after the commit would be read again by the next owner
-                // (`ConsumerCoordinator.maybeMarkPartitionsPendingRevocation`).
+                // Stop returning records from these partitions, because the next owner would reprocess any records polled after the
+                // commit (`ConsumerCoordinator.maybeMarkPartitionsPendingRevocation`).
                 self.mark_pending_revocation(&to_revoke);
                 self.note_last_commit(commit);
             }
@@ -121,7 +122,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Handles the answer to JoinGroup.
+    /// Handles a JoinGroup response.
     pub(super) fn apply_joined(&mut self, from: BrokerId, response: &JoinGroupResponse, cx: &mut Context<'_>) {
         let Some(member) = self.classic().filter(|member| member.state == JoinState::Joining) else { return };
         if let Some(code) = response.error {
@@ -133,7 +134,8 @@ impl KafkaConsumer {
         let is_leader = response.leader == member.id;
         self.expect_heartbeats(cx);
         if is_leader {
-            // The leader needs the numbers of partitions of all topics, also of those that only other members subscribe to.
+            // The group leader needs the partition count of every subscribed topic, including topics that only other members
+            // subscribe to.
             for (_, _, subscription) in &response.members {
                 for topic in &subscription.topics {
                     self.metadata.topic_index(topic);
@@ -146,8 +148,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// The leader computes the assignment when it has the metadata of all topics that the members subscribe to, or has requested
-    /// it in vain.
+    /// Computes the assignment once the group leader has metadata for all subscribed topics, or once a metadata refresh has failed
+    /// to find them.
     fn assign_when_topics_known(&mut self, response: JoinGroupResponse, metadata_version: u32, cx: &mut Context<'_>) {
         let awaits_metadata = self.metadata.is_waiting() && self.metadata.version() == metadata_version;
         let mut subscribed: SortedMap<String, Option<u32>> = SortedMap::new();
@@ -182,13 +184,13 @@ impl KafkaConsumer {
         }
     }
 
-    /// Handles the answer to SyncGroup.
+    /// Handles a SyncGroup response.
     pub(super) fn apply_synced(&mut self, from: BrokerId, generation: i32, response: &SyncGroupResponse, cx: &mut Context<'_>) {
         let is_expected = |member: &ClassicMembership| member.state == JoinState::Syncing && member.generation == generation;
         let Some(group) = &mut self.group else { return };
         let id = group.identity.group.clone();
         let ProtocolMember::Classic(member) = &mut group.member else { return };
-        // A heartbeat may have ended the generation while SyncGroup was in flight.
+        // A heartbeat response may have ended the generation while the SyncGroup request was in flight.
         if !is_expected(member) {
             return;
         }
@@ -204,15 +206,16 @@ impl KafkaConsumer {
         }
     }
 
-    /// Applies the assignment when its topics are known, or were requested in vain. If the subscription has changed since, the
-    /// member joins again instead.
+    /// Applies the assignment once its topics are known, or once a metadata refresh has failed to find them. If the subscription
+    /// has changed in the meantime, the member rejoins instead.
     fn apply_assignment_when_topics_known(
         &mut self,
         assignment: Vec<NamedPartition>,
         metadata_version: Option<u32>,
         cx: &mut Context<'_>,
     ) {
-        // The topics changed after JoinGroup was sent, and the leader did not know that (`ConsumerCoordinator.onJoinComplete`).
+        // The subscription changed after JoinGroup was sent, so the leader's assignment is stale
+        // (`ConsumerCoordinator.onJoinComplete`).
         if assignment.iter().any(|named| !self.is_subscribed_to(&named.topic)) {
             self.classic().into_iter().for_each(ClassicMembership::join_again);
             return;
@@ -235,19 +238,20 @@ impl KafkaConsumer {
         if !self.may_revoke(&to_revoke) {
             return;
         }
-        // Revoked before the new partitions are taken: a listener that keeps state for its partitions needs this order.
+        // Revoke the old partitions before adding the new partitions, because a rebalance listener that keeps per-partition state
+        // relies on this order.
         self.release(&to_revoke, RemovalReason::Revoked, cx);
         self.take(&assignment, cx);
         self.schedule_auto_commit(cx);
         if let Some(member) = self.classic() {
             member.become_stable(assignment);
-            // The revoked partitions are assigned in a second rebalance (KIP-429).
+            // A second rebalance assigns the revoked partitions to their new owners (KIP-429).
             member.needs_rejoin |= has_revoked;
         }
         self.review_membership();
     }
 
-    /// Does what a refused request of the member requires.
+    /// Performs the recovery action for a membership request that the coordinator rejected.
     fn follow_refusal(&mut self, consequence: Consequence, cx: &mut Context<'_>) {
         match consequence {
             Consequence::None => {}
@@ -268,14 +272,14 @@ impl KafkaConsumer {
         self.timers.set(ClientTimer::Group(GroupTimer::Rejoin), cx.mono().plus(wait), cx.trail());
     }
 
-    /// Starts the heartbeats, which have to be answered within the session timeout.
+    /// Starts the heartbeat timer and the session timer.
     fn expect_heartbeats(&mut self, cx: &mut Context<'_>) {
         let (now, config) = (cx.mono(), &self.setup.config);
         self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), now.plus(config.heartbeat_interval), cx.trail());
         self.timers.set(ClientTimer::Group(GroupTimer::Session), now.plus(config.session_timeout), cx.trail());
     }
 
-    /// A new coordinator has the full session timeout to answer.
+    /// Restarts the session timer, so that a new coordinator has the full session timeout to respond.
     pub(super) fn restart_session_timer(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         if self.classic().is_some_and(|member| member.is_alive()) {
@@ -296,7 +300,7 @@ impl KafkaConsumer {
         }
         let request = member.heartbeat(&group.identity);
         let sent_request = GroupRequest::Heartbeat(member.member_epoch());
-        // Counted from the sending, not from the answer (`Heartbeat.sentHeartbeat`).
+        // The heartbeat interval starts when the request is sent, not when the response arrives (`Heartbeat.sentHeartbeat`).
         self.timers.set(timer, cx.mono().plus(self.setup.config.heartbeat_interval), cx.trail());
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), sent_request, timeout, cx);
@@ -305,7 +309,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Handles the answer to a heartbeat. An error about a generation that has ended is ignored.
+    /// Handles a Heartbeat response, ignoring errors that refer to a previous generation.
     pub(super) fn apply_heartbeat(&mut self, from: BrokerId, sent: &MemberEpoch, error: Option<ErrorCode>, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         let Some(member) = self.classic() else { return };
@@ -314,7 +318,7 @@ impl KafkaConsumer {
         match error {
             None if is_current => self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.trail()),
             Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) => {
-                // The next heartbeat tells the new coordinator soon that the member is alive.
+                // Retry soon, so that the new coordinator learns quickly that the member is alive.
                 self.retry_heartbeat_soon(cx);
                 self.forget_coordinator(from, cx);
             }
@@ -323,23 +327,24 @@ impl KafkaConsumer {
         }
     }
 
-    /// A heartbeat failed: the next one does not wait for the whole interval.
+    /// Schedules the next heartbeat after the retry backoff instead of the full heartbeat interval.
     fn retry_heartbeat_soon(&mut self, cx: &mut Context<'_>) {
         let soon = cx.mono().plus(self.setup.config.retry_backoff);
         self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), soon, cx.trail());
     }
 
-    /// The coordinator rejected a request of a member: applies the consequences if the consumer still is this member.
+    /// Handles a membership error from the coordinator. The error is ignored if the member ID or generation has changed since the
+    /// request was sent.
     pub(super) fn handle_fenced_member(&mut self, sent: &MemberEpoch, code: ErrorCode, cx: &mut Context<'_>) {
         let Some(consequence) = self.classic().map(|member| member.refuse_member(sent, code)) else { return };
         self.follow_refusal(consequence, cx);
     }
 
-    /// A JoinGroup, SyncGroup or heartbeat was lost with its connection.
+    /// Handles a JoinGroup, SyncGroup or Heartbeat request that was lost when its connection closed.
     pub(super) fn handle_lost_classic(&mut self, sent_request: &GroupRequest, cx: &mut Context<'_>) {
         let Some(member) = self.classic() else { return };
         match sent_request {
-            // The coordinator may have handled the request. Joining again with the same id replaces the first attempt.
+            // The coordinator may have processed the lost request. Rejoining with the same member ID supersedes the first attempt.
             GroupRequest::Join if member.state == JoinState::Joining => member.join_again(),
             GroupRequest::Sync(_) if member.state == JoinState::Syncing => member.join_again(),
             GroupRequest::Heartbeat(..) => {
@@ -350,7 +355,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// No heartbeat was answered for the session timeout: looks for the coordinator again.
+    /// Rediscovers the coordinator after no heartbeat has succeeded for a full session timeout.
     pub(super) fn handle_silent_session(&mut self, cx: &mut Context<'_>) {
         let session = self.setup.config.session_timeout;
         let Some(group) = self.group.as_ref() else { return };
@@ -358,7 +363,7 @@ impl KafkaConsumer {
         if !is_alive {
             return;
         }
-        // Reset before the connection is closed, so that the next coordinator has the full session timeout, too.
+        // Restart the session timer before closing the connection, so that the next coordinator also gets the full session timeout.
         self.timers.set(ClientTimer::Group(GroupTimer::Session), cx.mono().plus(session), cx.trail());
         if let Coordinator::Known(broker) = group.coordinator {
             self.disconnect_coordinator(broker, cx);

@@ -1,8 +1,9 @@
-//! The application's calls besides polling and committing: subscribe, assign, seek, pause, unsubscribe.
+//! Implements the consumer calls other than poll and commit, such as subscribe, assign, seek, pause and unsubscribe.
 //!
-//! Source: Kafka's `Consumer` interface. Called by: its application.
+//! Source: Kafka's `Consumer` interface.
 //!
-//! Kafka differs: a consumer has to unsubscribe before `assign`; here `assign` does so.
+//! Kafka differs: a subscribed consumer must unsubscribe before it calls `assign`. In the simulator, `assign` unsubscribes
+//! automatically.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::NamedPartition;
 
 impl KafkaConsumer {
-    /// Carries out a call of the application. Commits and the end of the process are the application's own affair.
+    /// Executes a call from the application. The application handles the commit and close commands itself.
     pub(in crate::client) fn handle_command(&mut self, command: ConsumerCommand, cx: &mut Context<'_>) {
         match command {
             ConsumerCommand::Subscribe(topics) => self.subscribe(topics, cx),
@@ -31,13 +32,13 @@ impl KafkaConsumer {
         }
     }
 
-    /// Reads these partitions from now on. Those that it reads already keep their positions.
+    /// Replaces the assignment with the given partitions. Partitions that were already assigned keep their positions.
     fn assign(&mut self, partitions: &[NamedPartition], cx: &mut Context<'_>) {
         if self.is_subscribed() {
             self.unsubscribe(cx);
         } else if self.auto_commits() {
-            // No rebalance follows that would commit the positions of the removed partitions (`ClassicKafkaConsumer.assign`).
-            // Kafka differs: it commits here only if `auto.commit.interval.ms` is over.
+            // Commit now, because no rebalance will commit the positions of the removed partitions (`ClassicKafkaConsumer.assign`).
+            // Kafka differs: it commits at this point only if `auto.commit.interval.ms` has elapsed.
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
         let is_removed = |named: Option<NamedPartition>| named.is_none_or(|named| !partitions.contains(&named));
@@ -58,7 +59,7 @@ impl KafkaConsumer {
         for number in numbers {
             let Some(assigned) = self.assigned.get_mut(&number) else { continue };
             assigned.follow_seek(to, cx);
-            // The new position has no leader yet. Having no epoch either, it is not validated.
+            // Attach the current leader to the new position. The position has no leader epoch, so it is not validated.
             assigned.follow_leader(self.metadata.leader(assigned.topic, assigned.index), validates);
         }
     }
@@ -80,8 +81,8 @@ impl KafkaConsumer {
         cx.emit(if is_paused { ClientFact::PartitionsPaused { partitions } } else { ClientFact::PartitionsResumed { partitions } });
     }
 
-    /// The numbers of these partitions. Reports an error for partitions that the consumer does not read (Kafka's
-    /// `IllegalStateException`).
+    /// Returns the local IDs of the given partitions. Reports an error for any partition that is not assigned to the consumer
+    /// (Kafka's `IllegalStateException`).
     fn find(&self, which: &[NamedPartition], cx: &mut Context<'_>) -> Vec<u32> {
         let mut found = Vec::new();
         for named in which {
@@ -95,7 +96,7 @@ impl KafkaConsumer {
         found
     }
 
-    /// Leaves the group, and ends the process when the coordinator has answered.
+    /// Leaves the group and exits the process once the coordinator has responded.
     pub(in crate::client) fn leave_and_end(&mut self, cx: &mut Context<'_>) {
         self.ends_when_left = true;
         self.abandon_commits(cx);
@@ -104,7 +105,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The request that left the group was answered or lost.
+    /// Called when the request to leave the group has completed or been lost.
     pub(super) fn handle_left(&mut self, cx: &mut Context<'_>) {
         if self.ends_when_left {
             cx.exit();

@@ -1,18 +1,19 @@
-//! Offset commits: what is committed, and who waits for the answer.
+//! Offset commits. A consumer always commits the offset of the *next* record to read.
 //!
-//! A commit that is waited for is retried until it succeeds, fails for good, or times out: after `default.api.timeout.ms` for the
-//! application, after the rebalance timeout for a revocation. A commit that is not waited for is sent once; if an auto-commit
-//! fails with a retriable error, the next one comes sooner. All commit the offset of the *next* record to read.
+//! A synchronous commit is retried until it succeeds, fails with a non-retriable error, or times out. The timeout is
+//! `default.api.timeout.ms` for a commit by the application, and the rebalance timeout for a commit before a revocation. An
+//! asynchronous commit is sent only once. If an auto-commit fails with a retriable error, the next auto-commit is scheduled early.
 //!
-//! Invariant: each CommitInvoked event is followed by exactly one CommitAnswered, unless the process ends before. Without an
-//! answer a commit does not count as stored. If a member has lost a partition that it was to commit before revoking it, that
-//! offset is not sent any more: the new owner may have committed a later one.
+//! Invariant: each CommitInvoked event is followed by exactly one CommitAnswered event, unless the process exits first. A commit
+//! counts as stored only if the coordinator acknowledges it. If a member loses a partition while its commit before revocation is
+//! pending, the member no longer sends that offset, because the new owner may have committed a later offset.
 //!
-//! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`), `CommitRequestManager`; KIP-211,
-//! KIP-320, KIP-848. Called by: processing, rebalances, commands, the end of every turn.
+//! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`) and `CommitRequestManager`; KIP-211,
+//! KIP-320, KIP-848.
 //!
-//! Kafka differs: a retried commit before a revocation has the newest positions of all partitions; here it has those of the first
-//! attempt, as far as the member still has the partitions, since the application may be processing newer records.
+//! Kafka differs: when it retries the commit before a revocation, it sends the latest positions of all partitions. The simulator
+//! resends the positions from the first attempt for the partitions that the member still owns, because the application may still be
+//! processing newer records.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -31,27 +32,29 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tribunal_model::protocol::{MemberEpoch, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// A commit of one consumer, from its call to its answer. Partitions have plain numbers: their keys in `KafkaConsumer::assigned`.
+/// Identifies a consumer's commit until the commit completes. Partitions, in contrast, are identified by plain integers, which are
+/// their keys in `KafkaConsumer::assigned`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::client) struct CommitId(u32);
 
-/// What a commit is for, which decides who waits for the answer.
+/// The origin of a commit, which determines what waits for the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum CommitWaiter {
-    /// `commitAsync`: not waited for.
+    /// A `commitAsync` call, which does not block.
     Async,
-    /// `enable.auto.commit`: not waited for; after a retriable error the next one comes sooner.
+    /// An auto-commit (`enable.auto.commit`), which does not block. After a retriable error, the next auto-commit is scheduled
+    /// early.
     AutoCommit,
-    /// `commitSync`: the application waits.
+    /// A `commitSync` call, which blocks the application.
     Application,
-    /// Before partitions are revoked: the revocation waits.
+    /// The commit before a revocation, which delays the revocation until the commit completes.
     Member,
 }
 
 #[derive(Clone, Debug)]
 struct PendingCommit {
     facts: Arc<CommitFacts>,
-    /// The partitions' numbers in the consumer, in the same order.
+    /// The consumer's local IDs for the partitions, in the same order as `partitions`.
     partition_numbers: Vec<u32>,
     partitions: Vec<OffsetToCommit>,
     waiter: CommitWaiter,
@@ -65,13 +68,13 @@ struct PendingCommit {
 /// The offset to commit for one of the consumer's partitions.
 #[derive(Clone, Copy, Debug)]
 struct PositionToCommit {
-    /// The number of the partition in `assigned`.
+    /// The partition's key in `assigned`.
     number: u32,
     offset: Offset,
     leader_epoch: Option<LeaderEpoch>,
 }
 
-/// The partitions of a commit: their numbers in `assigned`, the offsets for events, and what is sent, in the same order.
+/// The partitions of a commit, stored as parallel lists of local IDs, offsets for events, and entries for the request.
 #[derive(Default)]
 struct CommittedPartitions {
     partition_numbers: Vec<u32>,
@@ -79,10 +82,10 @@ struct CommittedPartitions {
     partitions: Vec<OffsetToCommit>,
 }
 
-/// The number of a partition that the consumer does not have.
+/// The placeholder ID for a partition that is not assigned to the consumer.
 const NOT_ASSIGNED: u32 = u32::MAX;
 
-/// The commits that are not answered yet.
+/// A consumer's pending offset commits.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Commits {
     next: CommitId,
@@ -90,7 +93,7 @@ pub(super) struct Commits {
 }
 
 impl Commits {
-    /// Whether a commit has to be sent, for which a coordinator is needed.
+    /// Returns whether a commit is waiting to be sent, in which case the consumer needs a coordinator.
     pub(super) fn is_waiting(&self) -> bool {
         self.pending.values().any(|commit| !commit.is_in_flight)
     }
@@ -99,14 +102,14 @@ impl Commits {
         self.pending.contains_key(&id)
     }
 
-    /// The back-off of failed commits is over.
+    /// Ends the retry backoff of all failed commits.
     pub(super) fn end_backoff(&mut self) {
         self.pending.values_mut().for_each(|commit| commit.is_backing_off = false);
     }
 }
 
 impl PendingCommit {
-    /// Drops the partitions that the consumer no longer has.
+    /// Removes the partitions that are no longer assigned to the consumer.
     fn retain_partitions(&mut self, has: impl Fn(u32) -> bool) {
         let kept: Vec<bool> = self.partition_numbers.iter().map(|number| has(*number)).collect();
         if kept.iter().all(|is_kept| *is_kept) {
@@ -119,25 +122,25 @@ impl PendingCommit {
 }
 
 impl KafkaConsumer {
-    /// Whether auto-commit is on.
+    /// Returns whether auto-commit is enabled.
     pub(in crate::client) fn auto_commits(&self) -> bool {
         self.group.is_some() && self.setup.config.enable_auto_commit && self.commits_by_itself
     }
 
-    /// During a poll: commits, every `auto.commit.interval.ms`, what earlier polls returned.
+    /// Commits the offsets from earlier polls if `auto.commit.interval.ms` has elapsed.
     pub(in crate::client) fn auto_commit(&mut self, cx: &mut Context<'_>) {
         let timer = ClientTimer::Application(ApplicationTimer::AutoCommit);
         if !self.auto_commits() || self.timers.due(&timer).is_some() {
             return;
         }
-        // A commit in the middle of a rebalance would be rejected. The rebalance itself commits before it revokes partitions.
+        // The coordinator would reject a commit during a rebalance. The member already commits before it revokes partitions.
         if self.may_commit().is_ok() {
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
         self.schedule_auto_commit(cx);
     }
 
-    /// Starts `auto.commit.interval.ms` again.
+    /// Restarts the `auto.commit.interval.ms` timer.
     pub(in crate::client) fn schedule_auto_commit(&mut self, cx: &mut Context<'_>) {
         self.schedule_auto_commit_in(self.setup.config.auto_commit_interval, cx);
     }
@@ -148,12 +151,13 @@ impl KafkaConsumer {
         }
     }
 
-    /// Commits the positions of all partitions that have one. Returns the commit, if there is anything to wait for.
+    /// Commits the position of every partition that has a valid position. Returns the commit's ID, or `None` if there is no commit
+    /// to wait for.
     pub(in crate::client) fn commit_positions(&mut self, waiter: CommitWaiter, cx: &mut Context<'_>) -> Option<CommitId> {
         let mut partitions = Vec::new();
         for (number, assigned) in &self.assigned {
             if self.notices.is_some() {
-                // A service commits what it has stored, once.
+                // A service commits its stored offsets instead of its positions, and skips offsets that are already committed.
                 let stored = assigned.stored.filter(|stored| !stored.is_committed);
                 let position = |stored: StoredOffset| PositionToCommit {
                     number: *number,
@@ -163,7 +167,8 @@ impl KafkaConsumer {
                 partitions.extend(stored.map(position));
                 continue;
             }
-            // A position that is being validated may be beyond the end of the leader's log (Kafka's `allConsumed`).
+            // Skip a position that is being validated, because it may be beyond the end of the leader's log (Kafka's
+            // `allConsumed`).
             let FetchState::Fetching(position) = assigned.state else { continue };
             let (offset, leader_epoch) = (position.offset, position.offset_epoch);
             partitions.push(PositionToCommit { number: *number, offset, leader_epoch });
@@ -171,7 +176,7 @@ impl KafkaConsumer {
         self.commit(&partitions, waiter, cx)
     }
 
-    /// What a service has stored since its last commit.
+    /// Returns the offsets that a service has stored but not yet committed.
     pub(in crate::client) fn stored(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
             let StoredOffset { offset, leader_epoch, .. } = assigned.stored.filter(|stored| !stored.is_committed)?;
@@ -184,7 +189,7 @@ impl KafkaConsumer {
         !self.commits.pending.is_empty()
     }
 
-    /// Notes offsets for the next commit. Those of partitions that the consumer does not have are ignored.
+    /// Stores offsets for the next commit, ignoring partitions that are not assigned to the consumer.
     pub(in crate::client) fn store(&mut self, offsets: &[OffsetToCommit]) {
         for OffsetToCommit { partition, offset, leader_epoch, .. } in offsets {
             let numbers = self.numbers_of(|assigned| self.name_of(assigned).as_ref() == Some(partition));
@@ -195,7 +200,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Commits these offsets, also of partitions that the consumer does not have. Errors: why that is not possible now.
+    /// Commits the given offsets, even for partitions that are not assigned to the consumer. Returns an error if the commit cannot
+    /// be started.
     pub(in crate::client) fn commit_offsets(
         &mut self,
         offsets: Vec<OffsetToCommit>,
@@ -214,10 +220,10 @@ impl KafkaConsumer {
         self.invoke_commit(of_commit, waiter, cx)
     }
 
-    /// The positions of all partitions that have one, for a transaction.
+    /// Returns the current partition positions for a transactional offset commit.
     pub(super) fn positions_to_commit(&self) -> Vec<OffsetToCommit> {
         let position = |assigned: &AssignedPartition| {
-            // Also while a position is being validated: its records were read, and their results are in the transaction.
+            // Include positions that are being validated, because the transaction already contains the output for their records.
             let (FetchState::Fetching(position) | FetchState::Validating(position)) = assigned.state else { return None };
             let partition = NamedPartition { topic: self.metadata.name(assigned.topic)?.to_owned(), partition: assigned.index };
             let (offset, leader_epoch) = (position.offset, position.offset_epoch);
@@ -226,8 +232,8 @@ impl KafkaConsumer {
         self.assigned.values().filter_map(position).collect()
     }
 
-    /// The positions after a poll, and the generation in which it returned the records. Both belong to the transaction: a member that
-    /// loses its partitions while it processes must not commit under a later generation.
+    /// Returns the positions after a poll, together with the generation in which the poll returned its records. The transaction
+    /// needs the generation because a member that loses its partitions during processing must not commit under a later generation.
     pub(in crate::client) fn consumed_offsets(&self) -> ConsumedOffsets {
         let Some(group) = &self.group else { return ConsumedOffsets::default() };
         let MemberEpoch { member, epoch } = group.joined.clone().unwrap_or_else(|| group.member_epoch());
@@ -235,7 +241,7 @@ impl KafkaConsumer {
         ConsumedOffsets { group: id, epoch, member, instance, partitions: self.positions_to_commit() }
     }
 
-    /// Commits the offset after one record; the application waits.
+    /// Synchronously commits a single offset for one partition.
     pub(in crate::client) fn commit_one(
         &mut self,
         number: u32,
@@ -262,7 +268,7 @@ impl KafkaConsumer {
         self.invoke_commit(of_commit, waiter, cx).ok()
     }
 
-    /// Errors: the commit is refused at once.
+    /// Queues a commit, or returns an error if the consumer cannot commit in its current state.
     fn invoke_commit(
         &mut self,
         of_commit: CommittedPartitions,
@@ -305,8 +311,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Whether a commit can succeed. During a rebalance it is rejected at once (Kafka's `generationIfStable`), and so is one of a
-    /// consumer that has lost its membership.
+    /// Returns an error if the consumer cannot commit now. A commit fails immediately during a rebalance (Kafka's
+    /// `generationIfStable`) or after the consumer has lost its group membership.
     pub(super) fn may_commit(&self) -> Result<(), ErrorCode> {
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return Ok(()) };
         match &group.member {
@@ -317,8 +323,8 @@ impl KafkaConsumer {
                 }
                 JoinState::Unjoined | JoinState::Failed => Err(ErrorCode::UnknownMemberId),
             },
-            // The consumer protocol has no generation that ends for all members at once, so a member may commit while it
-            // reconciles (KIP-848).
+            // The consumer protocol has no group-wide generation, so a member may commit while it reconciles its assignment
+            // (KIP-848).
             ProtocolMember::Consumer(member) => match member.state {
                 MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable => Ok(()),
                 MembershipState::Joining
@@ -330,7 +336,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Removes partitions that the member has lost from the commits that it was to send before revoking them.
+    /// Removes lost partitions from the commits that are waiting to be sent before a revocation.
     fn drop_lost_partitions(&mut self, cx: &mut Context<'_>) {
         let assigned = &self.assigned;
         let is_waiting_member_commit = |commit: &PendingCommit| commit.waiter == CommitWaiter::Member && !commit.is_in_flight;
@@ -346,7 +352,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Sends the commits that are due, under the present member id and epoch.
+    /// Sends the commits that are due, using the current member ID and epoch.
     pub(super) fn send_commits(&mut self, cx: &mut Context<'_>) {
         self.drop_lost_partitions(cx);
         let Some(group) = self.group.as_mut().filter(|group| group.reachable().is_some()) else { return };
@@ -354,9 +360,9 @@ impl KafkaConsumer {
         let (group_id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
         let is_due = |commit: &PendingCommit| !commit.is_in_flight && !commit.is_backing_off;
         let due: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_due(commit)).map(|(id, _)| *id).collect();
-        // A classic member that has left the group since the commit was made has no id to commit with. Without an id, like a
-        // consumer without a group, an empty group would accept the outdated offsets (Kafka's
-        // `ConsumerCoordinator.sendOffsetCommitRequest` fails there).
+        // A classic member that left the group after starting a commit has no member ID. An empty group would treat the request as
+        // coming from a standalone consumer and accept the stale offsets, so fail the commit, as Kafka's
+        // `ConsumerCoordinator.sendOffsetCommitRequest` does.
         let has_left = matches!(&group.member, ProtocolMember::Classic(member) if member.state == JoinState::Unjoined);
         if has_left && self.is_subscribed() {
             due.into_iter().for_each(|id| self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx));
@@ -380,10 +386,10 @@ impl KafkaConsumer {
         self.update_commit_timer(cx);
     }
 
-    /// Handles the answer to OffsetCommit.
+    /// Handles an OffsetCommit response.
     pub(super) fn apply_committed(&mut self, from: BrokerId, id: CommitId, response: &OffsetCommitResponse, cx: &mut Context<'_>) {
-        // One error fails the whole commit. A retry commits all its partitions again, which does no harm: the offsets are the
-        // same.
+        // An error for any partition fails the whole commit. A retry resends all partitions, which is harmless because the offsets
+        // are unchanged.
         let Some(code) = response.partitions.iter().find_map(|(_, error)| *error) else {
             self.complete_commit(id, None, cx);
             return;
@@ -394,8 +400,8 @@ impl KafkaConsumer {
             .get(&id)
             .map(|commit| MemberEpoch { member: commit.facts.member.clone(), epoch: commit.facts.epoch });
         match code {
-            // After a timeout, too, Kafka looks for the coordinator again: the broker may have lost that role and cannot
-            // replicate the commit.
+            // Kafka also rediscovers the coordinator after a timeout, because the broker may have lost the coordinator role and be
+            // unable to replicate the commit.
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::RequestTimedOut => {
                 self.forget_coordinator(from, cx);
             }
@@ -413,17 +419,17 @@ impl KafkaConsumer {
         self.retry_or_fail_commit(id, code, cx);
     }
 
-    /// A commit failed or its answer was lost: retries it if it is waited for and the error is retriable.
+    /// Handles a commit that failed or whose response was lost. Retries the commit if it is synchronous and the error is retriable.
     pub(super) fn retry_or_fail_commit(&mut self, id: CommitId, code: ErrorCode, cx: &mut Context<'_>) {
         let backoff = self.backoff;
         let speaks_consumer_protocol = self.consumer_member().is_some();
         let Some(commit) = self.commits.pending.get_mut(&id) else { return };
-        // A member of the consumer protocol does not wait for a deleted topic before it revokes its partitions. Otherwise the
-        // position could be committed for a new topic of the same name, whose first records would then not be read.
+        // Under the consumer protocol, a member does not retry the commit for a deleted topic before it revokes partitions. A retry
+        // could commit the position to a recreated topic with the same name, and the group would skip that topic's first records.
         let is_deleted =
             code == ErrorCode::UnknownTopicOrPartition && commit.waiter == CommitWaiter::Member && speaks_consumer_protocol;
-        // The epoch was raised while the commit was in flight. The retry has the new one, unless the member was fenced
-        // (`CommitRequestManager`).
+        // STALE_MEMBER_EPOCH means that the epoch was bumped while the commit was in flight. The retry uses the new epoch, unless
+        // the member was fenced (`CommitRequestManager`).
         let is_retriable = (code.is_retriable() || code == ErrorCode::StaleMemberEpoch) && !is_deleted;
         let is_waited_for = matches!(commit.waiter, CommitWaiter::Application | CommitWaiter::Member);
         if !is_waited_for || !is_retriable || cx.mono() >= commit.deadline {
@@ -433,18 +439,18 @@ impl KafkaConsumer {
         commit.is_in_flight = false;
         commit.is_backing_off = true;
         commit.failures = commit.failures.saturating_add(1);
-        // The commit before a rebalance is tried again at an even pace (`ConsumerCoordinator.onJoinPrepare`). With longer and longer
-        // waits it could succeed for a new topic of the same name.
+        // A classic member retries the commit before a rebalance at a fixed interval (`ConsumerCoordinator.onJoinPrepare`). With
+        // exponential backoff, a late retry could succeed against a recreated topic with the same name.
         let is_even = commit.waiter == CommitWaiter::Member && !speaks_consumer_protocol;
         let wait = if is_even { self.setup.config.retry_backoff } else { backoff.after(commit.failures, Reason::Commit, cx) };
         self.timers.set(ClientTimer::Group(GroupTimer::Commit), cx.mono().plus(wait), cx.trail());
         self.update_commit_timer(cx);
     }
 
-    /// Ends the commits that have timed out. They may have been stored nevertheless.
+    /// Fails the commits that have timed out, although the coordinator may still have stored their offsets.
     pub(super) fn time_out_commits(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let now = cx.mono();
-        // A commit in flight ends with its answer or with its connection.
+        // An in-flight commit completes only when its response arrives or its connection closes.
         let is_over = |commit: &PendingCommit| !commit.is_in_flight && commit.deadline <= now;
         let over: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_over(commit)).map(|(id, _)| *id).collect();
         for id in over {
@@ -453,7 +459,7 @@ impl KafkaConsumer {
         self.update_commit_timer(cx);
     }
 
-    /// The process ends: answers will not be received any more.
+    /// Fails all pending commits, because the process is exiting and will not receive their responses.
     pub(super) fn abandon_commits(&mut self, cx: &mut Context<'_>) {
         for commit in std::mem::take(&mut self.commits.pending).into_values() {
             cx.emit(ClientFact::CommitAnswered { commit: commit.facts, code: Some(ErrorCode::NetworkException) });
@@ -471,12 +477,12 @@ impl KafkaConsumer {
             CommitWaiter::AutoCommit if code.is_some_and(ErrorCode::is_retriable) => {
                 self.schedule_auto_commit_in(self.setup.config.retry_backoff, cx);
             }
-            // A revocation checks its commit at the next poll.
+            // A pending revocation checks the result of its commit during the next poll.
             CommitWaiter::Async | CommitWaiter::AutoCommit | CommitWaiter::Member => {}
         }
     }
 
-    /// Tells a service of a commit that it does not wait for, and notes what is committed.
+    /// Marks a service's stored offsets as committed, and notifies the service of the result if the commit was asynchronous.
     fn notify_commit(&mut self, commit: &PendingCommit, code: Option<ErrorCode>) {
         if self.notices.is_none() {
             return;
@@ -504,7 +510,7 @@ impl KafkaConsumer {
     }
 }
 
-/// The commit may be sent under a newer member id or epoch than it was made with.
+/// Updates a commit's member ID and epoch, which may have changed since the commit was started.
 fn update_identity(facts: &mut Arc<CommitFacts>, member: &MemberId, epoch: i32) {
     if facts.member != *member || facts.epoch != epoch {
         let facts = Arc::make_mut(facts);

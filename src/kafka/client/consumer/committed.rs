@@ -1,7 +1,8 @@
-//! Fetches the group's committed offsets (OffsetFetch) for partitions without a position.
+//! Initializes positions from the group's committed offsets. The consumer sends OffsetFetch to the coordinator for partitions that
+//! have no position yet. If a partition has no committed offset, `auto.offset.reset` determines where consumption starts.
 //!
-//! Source: Kafka's `ConsumerCoordinator.initWithCommittedOffsetsIfNeeded`, `OffsetFetchResponseHandler`; KIP-211, KIP-320,
-//! KIP-447, KIP-848. Called by: the end of every turn.
+//! Source: Kafka's `ConsumerCoordinator.initWithCommittedOffsetsIfNeeded` and `OffsetFetchResponseHandler`; KIP-211, KIP-320,
+//! KIP-447, KIP-848.
 
 use super::KafkaConsumer;
 use crate::client::backoff::Reason;
@@ -15,7 +16,7 @@ use tribunal_model::ids::{BrokerId, Offset};
 use tribunal_model::protocol::{FetchedOffset, MemberEpoch, NamedPartition, OffsetFetchRequest, OffsetFetchResponse};
 
 impl KafkaConsumer {
-    /// Whether a partition needs a committed offset, for which a coordinator is needed.
+    /// Returns whether any partition needs its committed offset, in which case the consumer needs a coordinator.
     pub(super) fn needs_committed_offsets(&self) -> bool {
         self.assigned.values().any(|assigned| assigned.state == FetchState::Committed && !assigned.is_look_up_in_flight)
     }
@@ -44,15 +45,15 @@ impl KafkaConsumer {
             }
             ProtocolMember::Consumer(_) | ProtocolMember::Classic(_) => None,
         };
-        // `require_stable`: the offsets of a transaction that is still open may be replaced when it commits, and its records
-        // would be processed twice (KIP-447).
+        // Set `require_stable`, because an open transaction may still replace the committed offsets, and its input records would
+        // then be processed twice (KIP-447).
         let request =
             OffsetFetchRequest { group: group.identity.group.clone(), member, partitions: Some(partitions), require_stable: true };
         let timeout = self.setup.config.request_timeout;
         self.send_to_coordinator(request.into(), GroupRequest::OffsetFetch(numbers), timeout, cx);
     }
 
-    /// Handles the answer to OffsetFetch.
+    /// Handles an OffsetFetch response.
     pub(super) fn apply_fetched_offsets(
         &mut self,
         from: BrokerId,
@@ -60,7 +61,7 @@ impl KafkaConsumer {
         response: &OffsetFetchResponse,
         cx: &mut Context<'_>,
     ) {
-        // One error means that all partitions are requested again, as in Kafka.
+        // As in Kafka, an error for any partition causes all partitions to be requested again.
         let refused = response.error.or_else(|| response.partitions.iter().find_map(|fetched| fetched.error));
         if let Some(ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable) = refused {
             self.forget_coordinator(from, cx);
@@ -81,7 +82,7 @@ impl KafkaConsumer {
         let validates = self.validates_positions();
         let Some(assigned) = self.assigned.get_mut(&number) else { return };
         assigned.is_look_up_in_flight = false;
-        // The application has sought another position while the request was in flight.
+        // The application called seek while the request was in flight.
         if assigned.state != FetchState::Committed {
             return;
         }
@@ -102,7 +103,7 @@ impl KafkaConsumer {
         assigned.follow_leader(self.metadata.leader(assigned.topic, assigned.index), validates);
     }
 
-    /// OffsetFetch failed: retries it after a back-off.
+    /// Schedules a retry of a failed OffsetFetch request after a backoff.
     pub(super) fn retry_offset_fetch(&mut self, numbers: &[u32], cx: &mut Context<'_>) {
         for number in numbers {
             if let Some(assigned) = self.assigned.get_mut(number) {

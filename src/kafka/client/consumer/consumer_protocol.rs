@@ -1,11 +1,11 @@
-//! The consumer as a member of the consumer protocol (KIP-848): heartbeats report its subscription and its partitions, and polls
-//! move it from its current to its target assignment.
+//! Drives a consumer through the consumer group protocol (KIP-848). Heartbeats report the member's subscription and owned
+//! partitions, and their responses carry its target assignment. During a poll, the member reconciles its current assignment with
+//! that target.
 //!
-//! Source: Kafka's `ConsumerMembershipManager`, `ConsumerHeartbeatRequestManager`; KIP-848. Called by: the poll, answers, the end
-//! of every turn.
+//! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
 //!
-//! Kafka differs: a member that subscribes by a pattern learns the names of its topics from the metadata of all topics; in Kafka
-//! it requests the metadata of the topic ids in its assignment.
+//! Kafka differs: a member with a pattern subscription requests metadata for the topic IDs in its assignment. The simulated member
+//! learns the topic names by requesting metadata for all topics.
 
 use super::KafkaConsumer;
 use super::commits::CommitWaiter;
@@ -28,7 +28,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Joins the group anew, under the id that the consumer keeps for its lifetime.
+    /// Starts joining the group with the member ID that the consumer keeps for its lifetime.
     pub(super) fn begin_joining(&mut self, cx: &Context<'_>) {
         let id = own_member_id(&self.setup.name, cx.incarnation());
         if let Some(member) = self.consumer_member() {
@@ -37,7 +37,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The part of a poll that concerns the group.
+    /// Advances the consumer group protocol during a poll.
     pub(super) fn poll_consumer_protocol(&mut self, cx: &mut Context<'_>) {
         let Some(member) = self.consumer_member() else { return };
         match member.state {
@@ -46,8 +46,8 @@ impl KafkaConsumer {
                 self.begin_joining(cx);
             }
             MembershipState::Failed => self.release_all(RemovalReason::Lost, cx),
-            // The last report did not include the partitions that could be taken now, so the coordinator may have assigned them
-            // to other members. Its next answer shows it.
+            // The last heartbeat did not report the newly assigned partitions as owned, so the coordinator may have reassigned
+            // them. Wait for the next response before adding them.
             MembershipState::Reconciling if member.awaits_target => {}
             MembershipState::Reconciling => self.reconcile(cx),
             MembershipState::Unsubscribed | MembershipState::Joining | MembershipState::Acknowledging | MembershipState::Stable => {
@@ -55,8 +55,9 @@ impl KafkaConsumer {
         }
     }
 
-    /// Moves from the current to the target assignment: commits if auto-commit is on and partitions have to be revoked, revokes
-    /// them, and takes the new ones. Partitions of topics whose names are not known yet are taken later.
+    /// Reconciles the current assignment with the target assignment. If partitions must be revoked, the member first commits their
+    /// offsets (when auto-commit is enabled) and revokes them, and then adds the new partitions. Partitions whose topic names are
+    /// still unknown are added later.
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         let Some(member) = self.consumer_member() else { return };
         let (target, last_commit) = (member.target.clone(), member.last_commit);
@@ -68,17 +69,16 @@ impl KafkaConsumer {
         let is_pending_revocation = |partition| target.binary_search(&partition).is_err();
         let to_revoke = self.numbers_of(|assigned| assigned.partition.is_none_or(is_pending_revocation));
         if assignment.len() < target.len() {
-            // Some topics are not known yet. The partitions of the others are taken nevertheless
+            // Request metadata for the unknown topics, but reconcile the partitions of the known topics now
             // (`findResolvableAssignmentAndTriggerMetadataUpdate`).
             self.metadata.request_update();
             let owned = self.owned_names();
-            // Nothing to do before the next metadata, and nothing new to report (KAFKA-20145).
+            // The member has nothing to reconcile or acknowledge until new metadata arrives (KAFKA-20145).
             if to_revoke.is_empty() && assignment.iter().all(|named| owned.contains(named)) {
                 return;
             }
         }
-        // Marked before the commit is made: a record that is polled later would not be in it, and would be read twice
-        // (KAFKA-16460).
+        // Mark the partitions before committing, because records polled after the commit would be consumed twice (KAFKA-16460).
         self.mark_pending_revocation(&to_revoke);
         if !self.may_revoke(&to_revoke) {
             return;
@@ -88,7 +88,7 @@ impl KafkaConsumer {
             self.note_member_commit(commit);
         }
         let commit = self.consumer_member().and_then(|member| member.last_commit);
-        // The next owner starts at the committed offset, so the partitions are kept until the commit is answered.
+        // The next owner starts at the committed offset, so the member keeps the partitions until the commit completes.
         if commit.is_some_and(|commit| self.commits.is_pending(commit)) {
             return;
         }
@@ -127,10 +127,10 @@ impl KafkaConsumer {
         self.timers.set(timer, cx.mono().plus(interval), cx.trail());
         let timeout = self.setup.config.request_timeout;
         let is_sent = self.send_to_coordinator(request.into(), GroupRequest::ConsumerHeartbeat, timeout, cx);
-        assert!(is_sent, "the coordinator was available in this turn");
+        assert!(is_sent, "the coordinator was just checked to be reachable");
     }
 
-    /// Handles the answer to a heartbeat.
+    /// Handles a ConsumerGroupHeartbeat response.
     pub(super) fn apply_consumer_heartbeat(
         &mut self,
         from: BrokerId,
@@ -141,7 +141,7 @@ impl KafkaConsumer {
         let Some(group) = &mut self.group else { return };
         let ProtocolMember::Consumer(member) = &mut group.member else { return };
         member.is_heartbeat_in_flight = false;
-        // The member was fenced, or has left, while the heartbeat was in flight.
+        // The member was fenced or left the group while the heartbeat was in flight.
         if !member.is_alive() {
             return;
         }
@@ -151,14 +151,15 @@ impl KafkaConsumer {
         }
         member.failures = 0;
         member.awaits_target = false;
-        // The coordinator sets the heartbeat interval. If it changes, the timer is restarted (`AbstractHeartbeatRequestManager`).
+        // The coordinator sets the heartbeat interval, and a change to the interval restarts the timer
+        // (`AbstractHeartbeatRequestManager`).
         let has_new_interval = std::mem::replace(&mut member.interval, response.heartbeat_interval) != response.heartbeat_interval;
         if has_new_interval {
             self.timers.set(ClientTimer::Group(GroupTimer::Heartbeat), cx.mono().plus(response.heartbeat_interval), cx.trail());
         }
         let is_new = member.epoch != response.epoch;
         member.epoch = response.epoch;
-        // The coordinator sends an assignment only if it has changed since the last answer (KIP-848).
+        // The coordinator includes the assignment only if it has changed since the last response (KIP-848).
         match &response.assignment {
             Some(target) => {
                 member.follow_target(target, &owned);
@@ -183,7 +184,7 @@ impl KafkaConsumer {
         member.reset_sent_fields();
         member.failures = member.failures.saturating_add(1);
         let failures = member.failures;
-        // A failed heartbeat is repeated as soon as the back-off allows.
+        // A failed heartbeat is retried as soon as the backoff expires.
         self.timers.cancel(ClientTimer::Group(GroupTimer::Heartbeat));
         match code {
             ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId => {
@@ -192,19 +193,20 @@ impl KafkaConsumer {
                 member.epoch = 0;
                 member.last_commit = None;
                 cx.emit(fact);
-                // Kafka differs: it joins again at once each time. Here a member that is rejected repeatedly backs off.
+                // Kafka differs: a fenced member always rejoins immediately. The simulated member backs off if it is rejected
+                // repeatedly.
                 if failures > 1 {
                     self.back_off_membership(failures, cx);
                 }
             }
-            // No back-off: the heartbeat is due as soon as the new coordinator is known.
+            // Send the next heartbeat as soon as the new coordinator is known, without a backoff.
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => self.forget_coordinator(from, cx),
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => self.back_off_membership(failures, cx),
             code => self.fail_membership(code, cx),
         }
     }
 
-    /// A heartbeat was lost with its connection: the next one repeats all fields.
+    /// Handles a heartbeat that was lost when its connection closed. The next heartbeat includes all fields.
     pub(super) fn handle_lost_heartbeat(&mut self, _: &mut Context<'_>) {
         if let Some(member) = self.consumer_member() {
             member.is_heartbeat_in_flight = false;

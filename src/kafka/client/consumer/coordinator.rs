@@ -1,12 +1,10 @@
-//! Finds the coordinator of a consumer's group when one is needed, and again when the connection is lost or the broker answers
-//! that it is not the coordinator.
+//! Coordinator discovery. A consumer sends FindCoordinator to any broker when it first needs its group coordinator. The consumer
+//! repeats the lookup when it loses the connection or when the broker responds that it is no longer the coordinator.
 //!
-//! Invariant: a classic consumer is connected at most to its present coordinator: when it forgets a coordinator, it also closes
-//! the connection. Otherwise a connection that broke silently could be used again later, and a JoinGroup on it would wait for
-//! `max.poll.interval.ms` and 5 s.
+//! Invariant: a classic consumer never keeps a connection to a former coordinator. Otherwise the consumer could later reuse a
+//! connection that had failed silently, and a JoinGroup request on that connection would hang for `max.poll.interval.ms` plus 5 s.
 //!
-//! Source: Kafka's `AbstractCoordinator.lookupCoordinator`, `markCoordinatorUnknown`, `CoordinatorRequestManager`. Called by: the
-//! end of every turn, and the handlers of errors from the coordinator.
+//! Source: Kafka's `AbstractCoordinator.lookupCoordinator`, `markCoordinatorUnknown` and `CoordinatorRequestManager`.
 
 use super::KafkaConsumer;
 use super::answers::ConsumerRequest;
@@ -20,8 +18,7 @@ use tribunal_model::protocol::{CoordinatorType, FindCoordinatorRequest, FindCoor
 use tribunal_model::time::Duration;
 
 impl KafkaConsumer {
-    /// Sends FindCoordinator to any broker, unless the coordinator is known, a request is in flight, or the last one was too
-    /// recent.
+    /// Sends FindCoordinator to any broker, unless the coordinator is already known or the lookup is in flight or backing off.
     pub(super) fn find_coordinator(&mut self, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
         if group.coordinator != Coordinator::Unknown || self.timers.due(&ClientTimer::Group(GroupTimer::Find)).is_some() {
@@ -29,12 +26,12 @@ impl KafkaConsumer {
         }
         group.coordinator = Coordinator::Asking;
         let request = FindCoordinatorRequest { of: CoordinatorType::Group, groups: vec![group.identity.group.clone()] };
-        // Any broker can answer: all know the leaders of `__consumer_offsets`.
+        // Any broker can handle FindCoordinator, because every broker knows the partition leaders of `__consumer_offsets`.
         let broker = self.metadata.least_loaded_broker(&self.connections, cx);
         self.connections.send(broker, request.into(), ConsumerRequest::FindCoordinator, &mut self.timers, cx);
     }
 
-    /// Handles the answer to FindCoordinator.
+    /// Handles a FindCoordinator response.
     pub(super) fn apply_coordinator(&mut self, response: &FindCoordinatorResponse, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
         let found = response.coordinators.iter().find(|(id, _)| *id == group.identity.group).map(|(_, found)| *found);
@@ -42,7 +39,8 @@ impl KafkaConsumer {
             Ok(broker) => {
                 group.coordinator = Coordinator::Known(broker);
                 group.failures = 0;
-                // The time without a coordinator does not count: the session timeout starts again.
+                // Restart the session timer, so that the time spent without a coordinator does not count toward the session
+                // timeout.
                 self.restart_session_timer(cx);
             }
             Err(code) if code.is_retriable() || code == ErrorCode::UnknownServerError => self.retry_find_coordinator(cx),
@@ -53,7 +51,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// FindCoordinator failed: retries it after a back-off.
+    /// Schedules a retry of a failed FindCoordinator request after a backoff.
     pub(super) fn retry_find_coordinator(&mut self, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
         group.coordinator = Coordinator::Unknown;
@@ -62,8 +60,8 @@ impl KafkaConsumer {
         self.timers.set(ClientTimer::Group(GroupTimer::Find), cx.mono().plus(wait), cx.trail());
     }
 
-    /// A broker answered that it is not the coordinator. A classic consumer closes its connection there, and its requests in
-    /// flight are lost; one of the consumer protocol keeps waiting for their answers.
+    /// Forgets the coordinator after the broker responds that it does not coordinate the group. A classic consumer also closes the
+    /// connection and loses its in-flight requests. Under the consumer protocol, the consumer keeps waiting for the responses.
     pub(super) fn forget_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let is_classic = self.classic().is_some();
         if self.mark_coordinator_unknown(broker, cx) && is_classic {
@@ -71,21 +69,21 @@ impl KafkaConsumer {
         }
     }
 
-    /// Forgets the coordinator if it is this broker. Returns whether it was.
+    /// Marks the coordinator as unknown if `broker` is the current coordinator. Returns whether the coordinator was cleared.
     fn mark_coordinator_unknown(&mut self, broker: BrokerId, cx: &mut Context<'_>) -> bool {
         let Some(group) = self.group.as_mut().filter(|group| group.coordinator == Coordinator::Known(broker)) else { return false };
         group.coordinator = Coordinator::Unknown;
-        // The other brokers may not know the new coordinator yet and would name the old one again.
+        // Back off before the lookup, because other brokers may still report the old coordinator.
         let wait = self.backoff.after(1, Reason::FindCoordinator, cx);
         self.timers.set(ClientTimer::Group(GroupTimer::Find), cx.mono().plus(wait), cx.trail());
         true
     }
 
-    /// The connection to a coordinator was closed: its requests in flight are lost.
+    /// Handles the in-flight requests that were lost when the connection to a coordinator closed.
     pub(super) fn handle_lost_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let Some(group) = &mut self.group else { return };
         let lost = group.connections.lost(broker, &mut self.timers, cx);
-        // Forgotten first, so that the requests below are not sent to the same broker again.
+        // Clear the coordinator first, so that the lost requests are not resent to the same broker.
         self.mark_coordinator_unknown(broker, cx);
         for sent in lost {
             match sent {
@@ -98,7 +96,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The coordinator has not answered in time: closes the connection.
+    /// Closes the connection to a coordinator, for example after a timeout.
     pub(super) fn disconnect_coordinator(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         if let Some(group) = &self.group {
             cx.close(ProcessId::Broker(broker), group.connections.purpose());
@@ -106,7 +104,7 @@ impl KafkaConsumer {
         self.handle_lost_coordinator(broker, cx);
     }
 
-    /// Sends a request to the coordinator. Returns false if none is known and available.
+    /// Sends a request to the group coordinator. Returns `false` if the coordinator is unknown or unavailable.
     #[track_caller]
     pub(super) fn send_to_coordinator(
         &mut self,

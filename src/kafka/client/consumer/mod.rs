@@ -1,35 +1,39 @@
-//! Kafka's consumer. It reads partitions that it was assigned explicitly, or those that it is assigned as a member of a group, and
-//! returns the records to its application, poll by poll. The application stands beside it: one that a scenario declares in
-//! [`super::application`], a program of the user's in [`super::service`].
+//! The Kafka consumer, which fetches records from its assigned partitions and returns them to the application through polls.
 //!
-//! | to understand | read |
+//! Partitions are assigned either manually by the application or by a consumer group. For each partition, the consumer first
+//! establishes a position, from a seek, the group's committed offset or `auto.offset.reset`. The consumer then fetches records from
+//! that position into a buffer, and each poll drains the buffer and advances the position. The consumer keeps at most one Fetch
+//! request in flight per broker, covering all of that broker's partitions whose buffers are empty.
+//!
+//! A leader can redirect the consumer to a follower in the consumer's rack (KIP-392). The consumer returns to the leader after
+//! `metadata.max.age.ms`, or earlier if the follower returns an error, disconnects or does not have the requested offset.
+//!
+//! The application is separate from the consumer. [`super::application`] implements the applications that scenarios declare, and
+//! [`super::service`] exposes the consumer to user programs.
+//!
+//! Invariant: polls return a partition's records in increasing offset order and skip no record that the leader returned, until the
+//! position is reset or the partition is unassigned.
+//!
+//! Source: Kafka's `KafkaConsumer`, `ClassicKafkaConsumer` and `AsyncKafkaConsumer`; KIP-74, KIP-207, KIP-320, KIP-848, KIP-951.
+//!
+//! Kafka differs: it fetches a partition again immediately after an error, whereas the simulated consumer waits for
+//! `retry.backoff.ms`.
+//!
+//! This module does not model fetch sessions (KIP-227) or interceptors.
+//!
+//! | Topic | File |
 //! |---|---|
-//! | how answers and timers are dispatched | `answers` |
-//! | positions and fetching | `reading`, then `position`, `lookup`, `fetcher` beside this folder |
-//! | a poll | `poll` |
-//! | committed offsets | `commits`, `committed` |
-//! | finding the group's coordinator | `coordinator` |
-//! | the membership, classic | `classic`, then `membership/classic` |
-//! | the membership, KIP-848 | `consumer_protocol`, then `membership/consumer_protocol` |
-//! | assigned and revoked partitions | `subscription`, `rebalance` |
-//! | the application's other calls | `commands` |
+//! | Dispatching responses and timers | `answers` |
+//! | Positions and fetching | `reading`, then `position`, `lookup` and `fetcher` in the parent directory |
+//! | Polling | `poll` |
+//! | Committed offsets | `commits`, `committed` |
+//! | Coordinator discovery | `coordinator` |
+//! | The classic group protocol | `classic`, then `membership/classic` |
+//! | The consumer group protocol (KIP-848) | `consumer_protocol`, then `membership/consumer_protocol` |
+//! | Assigning and revoking partitions | `subscription`, `rebalance` |
+//! | Other consumer calls | `commands` |
 //!
-//! Each broker has at most one Fetch in flight, for all partitions read there whose buffer is empty.
-//!
-//! Invariant: the offsets that a partition's polls return are increasing, and none is skipped that the leader returned, until the
-//! position is set anew or the partition is removed.
-//!
-//! Source: Kafka's `KafkaConsumer`, `ClassicKafkaConsumer`, `AsyncKafkaConsumer`; KIP-74, KIP-207, KIP-320, KIP-848, KIP-951.
-//!
-//! Kafka differs: after an error a partition waits for `retry.backoff.ms` before it is fetched again; there it is fetched again
-//! at once.
-//!
-//! A leader may name a follower in the consumer's rack to fetch from (KIP-392). The consumer returns to the leader when the
-//! follower answers with an error, is disconnected or lacks the offset, or after `metadata.max.age.ms`.
-//!
-//! Called by: its application. Not modelled: fetch sessions (KIP-227), interceptors.
-//!
-//! Tests: situations in `tests/machines/golden/client` (`consumer_*`, `group_*`); laws in
+//! Tests: golden scripts in `tests/machines/golden/client` (`consumer_*`, `group_*`); property tests in
 //! `tests/machines/properties/consumer.rs`.
 
 mod answers;
@@ -71,36 +75,36 @@ use tribunal_model::time::Timers;
 #[derive(Clone, Debug)]
 pub(super) struct KafkaConsumer {
     pub(super) setup: Arc<ConsumerSetup>,
-    /// The assignors, for when it leads its group.
+    /// The assignor function that the consumer runs when it is the group leader.
     assign: Assign,
     backoff: Backoff,
     metadata: Metadata,
     connections: Connections<ConsumerRequest>,
     pub(super) timers: Timers<ClientTimer>,
-    /// The partitions it reads, by number. A partition that is taken again gets a new number, so that late answers about its
-    /// former life are ignored.
+    /// The assigned partitions, keyed by local ID. A partition gets a new ID each time it is assigned, so that late responses from
+    /// an earlier assignment are ignored.
     assigned: SortedMap<u32, AssignedPartition>,
     next_number: u32,
     fetching: BrokerSet,
     first_to_fetch: u32,
-    /// The partitions with buffered records, in the order in which they are polled.
+    /// The partitions that have buffered records, in the order in which polls drain them.
     ready: VecDeque<u32>,
     subscription: SubscriptionState,
     pub(super) group: Option<Box<JoinedGroup>>,
     commits: Commits,
-    /// An answer to JoinGroup or SyncGroup that arrived while the application was busy.
+    /// A JoinGroup or SyncGroup response that arrived while the application was busy.
     deferred_response: Option<(BrokerId, GroupRequest, Box<Response>)>,
-    /// The application does something else than polling. To be kept up to date by it.
+    /// Whether the application is doing something other than polling. The application must keep this flag up to date.
     pub(super) is_application_busy: bool,
-    /// Commits are left to `enable.auto.commit`.
+    /// Whether the application relies on `enable.auto.commit` for its commits.
     pub(super) commits_by_itself: bool,
-    /// The application needs the values of the records.
+    /// Whether the application needs record values.
     pub(super) keeps_values: bool,
-    /// The commits that have ended and that the application asked for, by number, with their errors.
+    /// The application's completed synchronous commits, each with its error, if any.
     pub(super) answered_commits: Vec<(CommitId, Option<ErrorCode>)>,
-    /// The process ends when the group has been left.
+    /// Whether the process exits once the consumer has left the group.
     ends_when_left: bool,
-    /// What a service hears of its consumer; `None` for an application that a scenario declares.
+    /// The notifications for the service that owns this consumer, or `None` if a scenario declares the application.
     pub(super) notices: Option<Box<Notices>>,
 }
 
@@ -148,13 +152,13 @@ impl KafkaConsumer {
         }
     }
 
-    /// The same consumer as one of several clients in a process, which has connections of its own.
+    /// Gives the consumer separate connections, so that it can share a process with other clients.
     pub(super) fn into_client(self, number: u8) -> Self {
         let group = self.group.map(|group| Box::new(JoinedGroup { connections: group.connections.of_service(number), ..*group }));
         Self { connections: self.connections.of_service(number), group, ..self }
     }
 
-    /// Sends what is due to the group's coordinator.
+    /// Sends the requests that are due to the group coordinator.
     pub(super) fn send_group(&mut self, cx: &mut Context<'_>) {
         if self.group.is_none() {
             return;
@@ -172,7 +176,7 @@ impl KafkaConsumer {
         self.send_commits(cx);
     }
 
-    /// Sends the look-ups, fetches and metadata requests that are due.
+    /// Sends the offset lookups, fetches and metadata requests that are due.
     pub(super) fn send_reads_and_metadata(&mut self, cx: &mut Context<'_>) {
         self.send_reads(cx);
         self.metadata.refresh_if_due(ConsumerRequest::Metadata, &mut self.connections, &mut self.timers, cx);

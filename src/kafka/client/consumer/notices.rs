@@ -1,8 +1,9 @@
-//! What a service hears of its consumer besides records: its partitions, and errors.
+//! Notifies a service of its consumer's assignment changes and errors.
 //!
-//! A service may commit before it loses partitions: its listener is called first, and they are revoked when it has returned.
+//! The consumer calls the service's rebalance listener before it revokes partitions and waits for the listener to return. The
+//! service can therefore commit its offsets while it still owns the partitions.
 //!
-//! Source: librdkafka's `rd_kafka_conf_set_rebalance_cb`, which a poll serves. Called by: rebalances, the poll of a service.
+//! Source: librdkafka's `rd_kafka_conf_set_rebalance_cb`, whose callback runs during a poll.
 
 use super::KafkaConsumer;
 use tribunal_model::context::PartitionChange;
@@ -10,19 +11,19 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::Offset;
 use tribunal_model::protocol::NamedPartition;
 
-/// One thing to be told by the next poll.
+/// A notification that the next poll delivers to the service.
 #[derive(Clone, Debug, PartialEq)]
 pub(in crate::client) enum ConsumerNotice {
     Partitions(PartitionChange, Vec<NamedPartition>),
-    /// An error of one partition, of a topic, or without a name of the whole consumer.
+    /// An error for the named partition or topic, or for the whole consumer if there is no name.
     Failed(ErrorCode, Option<String>),
-    /// A commit that nobody waited for has ended.
+    /// An asynchronous commit has completed.
     Committed(Vec<(NamedPartition, Offset)>, Option<ErrorCode>),
-    /// `max.poll.interval.ms` is over.
+    /// The service has not polled within `max.poll.interval.ms`.
     PollOverdue,
 }
 
-/// Whether the listener has been asked about the partitions that are to be revoked.
+/// The progress of the rebalance listener call for a pending revocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum ListenerState {
     #[default]
@@ -35,12 +36,12 @@ enum ListenerState {
 pub(in crate::client) struct Notices {
     pub(in crate::client) waiting: std::collections::VecDeque<ConsumerNotice>,
     listener: ListenerState,
-    /// The topics that were reported as missing.
+    /// The topics that have already been reported as missing.
     missing: Vec<String>,
 }
 
 impl Notices {
-    /// The listener has returned: the partitions may be revoked.
+    /// Records that the rebalance listener has returned, which allows the revocation to proceed.
     pub(in crate::client) fn listener_returned(&mut self) {
         if self.listener == ListenerState::Called {
             self.listener = ListenerState::Returned;
@@ -49,7 +50,7 @@ impl Notices {
 }
 
 impl KafkaConsumer {
-    /// What the next poll of a service tells it before any record.
+    /// Returns the next notification, which a service's poll delivers before any records.
     pub(in crate::client) fn next_notice(&mut self) -> Option<ConsumerNotice> {
         if let Some(notice) = self.notices.as_mut()?.waiting.pop_front() {
             return Some(notice);
@@ -65,7 +66,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Whether these partitions may be revoked now. An application that a scenario declares has no listener that takes time.
+    /// Returns whether the given partitions can be revoked now, and calls a service's rebalance listener if necessary. Applications
+    /// declared in a scenario have no listener, so they never delay a revocation.
     pub(super) fn may_revoke(&mut self, numbers: &[u32]) -> bool {
         if numbers.is_empty() {
             return true;
@@ -83,7 +85,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The partitions are gone. The next ones have the listener asked again.
+    /// Resets the listener state after a revocation, so that the next revocation calls the listener again.
     pub(super) fn forget_listener(&mut self) {
         if let Some(notices) = &mut self.notices {
             notices.listener = ListenerState::Idle;
@@ -97,7 +99,7 @@ impl KafkaConsumer {
         numbers.iter().filter_map(|number| self.name_of(self.assigned.get(number)?)).collect()
     }
 
-    /// Reports each subscribed topic that does not exist, once.
+    /// Reports an error once for each subscribed topic that does not exist.
     pub(super) fn report_missing_topics(&mut self) {
         let Some(notices) = &mut self.notices else { return };
         for topic in self.metadata.missing() {

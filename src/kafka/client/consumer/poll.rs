@@ -1,11 +1,13 @@
-//! A poll: first the group, then records, at most `max.poll.records` from one or more partitions.
+//! Implements `poll`. A poll first advances the group protocol and then returns up to `max.poll.records` records from one or more
+//! partitions.
 //!
-//! Fetched records wait in their partition's buffer. Partitions are polled in the order in which their answers arrived; one that
-//! is paused, or about to be revoked, keeps its place.
+//! Fetched records wait in a per-partition buffer. Polls drain the partitions in the order in which their fetch responses arrived.
+//! A partition that is paused or pending revocation is skipped but keeps its place in the queue.
 //!
-//! Invariant: a position advances when records are polled, not when they are fetched. So everything that is committed was polled.
+//! Invariant: a position advances when records are polled, not when they are fetched, so a committed position covers only records
+//! that a poll has returned.
 //!
-//! Source: Kafka's `KafkaConsumer.poll`, `FetchCollector`. Called by: its application, while that is idle.
+//! Source: Kafka's `KafkaConsumer.poll` and `FetchCollector`.
 
 use std::sync::Arc;
 
@@ -17,16 +19,16 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{ClientFact, PollFacts};
 use tribunal_model::time::Trail;
 
-/// What a poll returned of one partition.
+/// The records that a poll returned for one partition.
 #[derive(Clone, Debug)]
 pub(in crate::client) struct PolledPartition {
-    /// Its number in the consumer.
+    /// The consumer's local ID for the partition.
     pub(in crate::client) number: u32,
     pub(in crate::client) topic: String,
     pub(in crate::client) poll: Arc<PollFacts>,
-    /// The rest of the records, if the application needs it; otherwise empty.
+    /// The record values and headers, or an empty list if the application does not need them.
     pub(in crate::client) bodies: Vec<RecordBody>,
-    /// The poll, which is the cause of what is done with its records.
+    /// The poll event, which is recorded as the cause of the records' processing events.
     pub(in crate::client) polled: Trail,
 }
 
@@ -39,8 +41,8 @@ impl KafkaConsumer {
             self.ready.push_back(number);
             return;
         }
-        // The answer has no records for the application: only control batches, or a corrupt batch.
-        // The position passes them nevertheless. Otherwise the same batches would be fetched for ever.
+        // The response contains only control batches or a corrupt batch, so it has no records for the application. Advance the
+        // position past the decoded batches anyway, or the consumer would fetch them forever.
         if buffer.end.0 > assigned.offset() {
             assigned.advance(buffer.end.0, buffer.end.1);
         }
@@ -49,7 +51,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The part of a poll that concerns the group: the rebalance, and auto-commit.
+    /// Advances any rebalance and performs the auto-commit during a poll.
     pub(in crate::client) fn poll_group(&mut self, cx: &mut Context<'_>) {
         match self.group.as_ref().map(|group| &group.member) {
             None => return,
@@ -59,7 +61,7 @@ impl KafkaConsumer {
         self.auto_commit(cx);
     }
 
-    /// Returns buffered records to the application, at most `max`.
+    /// Returns up to `max` buffered records to the application.
     pub(in crate::client) fn poll_records(&mut self, max: usize, cx: &mut Context<'_>) -> Vec<PolledPartition> {
         let mut remaining = max;
         let mut returned = Vec::new();
@@ -67,7 +69,7 @@ impl KafkaConsumer {
         let mut skipped = Vec::new();
         while remaining > 0 {
             let Some(number) = self.ready.pop_front() else { break };
-            // The partition was removed, or its position set, since it was queued.
+            // Skip a partition that was unassigned or repositioned after it was queued.
             let Some(assigned) = self.assigned.get_mut(&number).filter(|assigned| assigned.buffer.is_some()) else { continue };
             if assigned.is_paused || assigned.is_pending_revocation {
                 skipped.push(number);
@@ -83,7 +85,7 @@ impl KafkaConsumer {
                 if self.keeps_values { self.metadata.name(assigned.topic).unwrap_or_default().to_owned() } else { String::new() };
             returned.push(PolledPartition { number, topic, poll, bodies, polled });
             match &assigned.buffer {
-                // The rest of a partition's records comes before the other partitions, in the next poll if necessary
+                // A partition's remaining records are returned before those of other partitions, in the next poll if necessary
                 // (`FetchBuffer.nextInLineFetch`).
                 Some(buffer) if !buffer.records.is_empty() => self.ready.push_front(number),
                 Some(buffer) => {
@@ -93,11 +95,11 @@ impl KafkaConsumer {
                 None => {}
             }
         }
-        // Kafka differs: there paused partitions go to the end of the queue (`FetchCollector.collectFetch`).
+        // Kafka differs: it moves paused partitions to the end of the queue (`FetchCollector.collectFetch`).
         for number in skipped.into_iter().rev() {
             self.ready.push_front(number);
         }
-        // Reported after the loop: the records before a corrupt batch are returned first, and no record is lost with the error.
+        // Report corruption after the loop, so that the records before the corrupt batch are returned first and are not lost.
         for number in damaged {
             self.handle_refusal(number, ErrorCode::CorruptMessage, None, cx);
         }
@@ -112,16 +114,16 @@ struct TakenRecords {
     arrived: Trail,
 }
 
-/// Takes at most `max` records from a partition's buffer and advances its position. An empty buffer stays, because a corrupt
-/// batch may follow it.
+/// Takes up to `max` records from a partition's buffer and advances the position. An emptied buffer is kept, because it may still
+/// need to report a corrupt batch.
 fn take_records(assigned: &mut AssignedPartition, max: usize) -> Option<TakenRecords> {
-    let partition = assigned.partition.expect("a partition is fetched once its topic is known");
+    let partition = assigned.partition.expect("a partition is fetched only after its topic is known");
     let buffer = assigned.buffer.as_mut()?;
     let count = max.min(buffer.records.len());
     let records: Vec<_> = buffer.records.drain(..count).collect();
     let bodies: Vec<_> = buffer.bodies.drain(..count.min(buffer.bodies.len())).collect();
     let last = records.last()?;
-    // The end of the buffer may lie beyond its last record, where control batches or compacted records were.
+    // The buffer can end after its last record because of control batches or compaction.
     let (position, epoch) = if buffer.records.is_empty() { buffer.end } else { (last.offset.next(), last.leader_epoch) };
     let (high_watermark, arrived) = (buffer.high_watermark, buffer.arrived);
     assigned.advance(position, epoch);

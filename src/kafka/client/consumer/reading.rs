@@ -1,6 +1,8 @@
-//! Look-ups of positions, one fetch per broker, and their answers.
+//! Sends a consumer's offset lookups and fetches, and handles their responses. A partition without a valid position first needs a
+//! ListOffsets or OffsetForLeaderEpoch request. The consumer then keeps one Fetch request in flight to each broker that it reads
+//! from.
 //!
-//! Source: Kafka's `Fetcher`, `OffsetFetcher`; KIP-74, KIP-207, KIP-320, KIP-392, KIP-951. Called by: the consumer's turn.
+//! Source: Kafka's `Fetcher` and `OffsetFetcher`; KIP-74, KIP-207, KIP-320, KIP-392, KIP-951.
 
 use super::KafkaConsumer;
 use super::answers::ConsumerRequest;
@@ -18,7 +20,7 @@ use tribunal_model::protocol::{EndOffset, FetchResponse, FetchedPartition, Leade
 use tribunal_model::time::Instant;
 
 impl KafkaConsumer {
-    /// Applies new metadata: topics may have become known, and leaders may have changed.
+    /// Updates the assigned partitions after a metadata refresh, which may have resolved topics or changed leaders.
     pub(super) fn follow_metadata(&mut self, cx: &mut Context<'_>) {
         let initial = InitialPosition { has_group: self.group.is_some(), policy: self.setup.config.auto_offset_reset };
         let validates = self.validates_positions();
@@ -26,14 +28,14 @@ impl KafkaConsumer {
             if let Some(topic) = self.metadata.topic(assigned.topic) {
                 assigned.become_known(topic, initial, cx);
             }
-            // Also for unchanged metadata: a position that was just set has no leader yet.
+            // Update the leader even if the metadata is unchanged, because a newly set position has no leader yet.
             assigned.follow_leader(self.metadata.leader(assigned.topic, assigned.index), validates);
         }
         self.review_subscription(cx);
         self.report_missing_topics();
     }
 
-    /// Reads on from the committed offsets of the group.
+    /// Rewinds all partitions to the group's committed offsets.
     pub(in crate::client) fn return_to_committed(&mut self) {
         if self.group.is_some() {
             self.assigned.values_mut().for_each(AssignedPartition::return_to_committed);
@@ -44,7 +46,7 @@ impl KafkaConsumer {
         self.setup.variants.position_validation == Switch::On
     }
 
-    /// Sends look-ups, then a fetch to every broker that has none in flight.
+    /// Sends the pending offset lookups, then sends a fetch to every broker that has no fetch in flight.
     pub(super) fn send_reads(&mut self, cx: &mut Context<'_>) {
         while let Some((broker, items)) = self.next_look_up() {
             let request = lookup::request(&items, self.setup.config.isolation_level);
@@ -60,7 +62,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// A leader, and the partitions for which it can be sent one request of the same kind.
+    /// Returns the next leader to query, with the partitions whose offset lookups can share one request to that leader.
     fn next_look_up(&mut self) -> Option<(BrokerId, Vec<(LookedUp, LeaderIdAndEpoch)>)> {
         let mut items: Vec<(LookedUp, LeaderIdAndEpoch)> = Vec::new();
         for (number, assigned) in &self.assigned {
@@ -68,7 +70,7 @@ impl KafkaConsumer {
             if assigned.is_look_up_in_flight || assigned.retry_at.is_some() {
                 continue;
             }
-            // Without a leader there is no broker to send to; newer metadata may name one.
+            // The partition has no known leader, so refresh the metadata to find it.
             let Some(known) = self.metadata.leader(assigned.topic, assigned.index) else {
                 self.metadata.request_update();
                 continue;
@@ -81,13 +83,13 @@ impl KafkaConsumer {
         items.first().map(|(_, known)| known.leader).map(|broker| (broker, items))
     }
 
-    /// A broker from which a partition has to be read, and which has no fetch in flight.
+    /// Returns a broker that has a fetchable partition and no fetch in flight.
     fn next_to_fetch_from(&mut self, now: Instant) -> Option<BrokerId> {
         for assigned in self.assigned.values() {
             if !assigned.is_fetchable() {
                 continue;
             }
-            // Without a known leader only this partition waits: the others are read on.
+            // A partition without a known leader waits for metadata while the other partitions continue to be fetched.
             let Some(known) = assigned.source(now).filter(|_| self.metadata.leader(assigned.topic, assigned.index).is_some())
             else {
                 self.metadata.request_update();
@@ -101,8 +103,8 @@ impl KafkaConsumer {
         None
     }
 
-    /// Fetches all partitions that are read from a broker. The request begins with the partition after the one that last returned
-    /// records, so that `fetch.max.bytes` does not starve any.
+    /// Sends a Fetch request for all fetchable partitions on a broker. The request starts after the partition that last returned
+    /// records, so that `fetch.max.bytes` cannot starve any partition.
     fn fetch_from(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let (wanted, request) = fetcher::request(&self.assigned, self.first_to_fetch, broker, &self.setup, cx.mono());
         self.fetching = self.fetching.with(broker);
@@ -128,18 +130,19 @@ impl KafkaConsumer {
         let config = &self.setup.config;
         match assigned.state {
             FetchState::Fetching(position) if position.offset == wanted.from && assigned.buffer.is_none() => {}
-            // The position has changed since the request: the answer is outdated.
+            // Ignore a stale response if the position has changed since the request was sent.
             _ => return,
         }
         let asks_leader = self.setup.variants.out_of_range_asks_leader == Switch::On;
         match fetched.error {
-            // A follower may not have replicated the offset yet: ask the leader.
+            // A follower may not have replicated the offset yet, so retry the fetch on the leader.
             Some(ErrorCode::OffsetOutOfRange) if assigned.preferred.take().is_some() && asks_leader => {}
             Some(ErrorCode::OffsetOutOfRange) => assigned.become_out_of_range(wanted.from, config.auto_offset_reset, cx),
             Some(code) => self.handle_refusal(wanted.number, code, fetched.current_leader, cx),
             None => {
                 assigned.refusals = 0;
-                // Only for a while: then it fetches from the leader again, which may know a better replica by now (KIP-392).
+                // The preferred read replica expires after `metadata.max.age.ms`, so that the leader gets a chance to select a
+                // better replica (KIP-392).
                 if let Some(replica) = fetched.preferred_read_replica {
                     assigned.preferred = Some((replica, cx.mono().plus(config.metadata_max_age)));
                 }
@@ -193,7 +196,8 @@ impl KafkaConsumer {
         assigned.apply_end_offset(query, end, self.setup.config.auto_offset_reset, cx);
     }
 
-    /// A broker returned an error for a partition: retries after a back-off, or stops reading it.
+    /// Handles a partition-level error from a broker by retrying after a backoff or, if the error is fatal, by stopping the
+    /// partition.
     pub(super) fn handle_refusal(&mut self, number: u32, code: ErrorCode, leader: Option<LeaderIdAndEpoch>, cx: &mut Context<'_>) {
         // A new leader returns OFFSET_NOT_AVAILABLE until its high watermark has caught up (KIP-207).
         if is_stale_metadata(code) || code == ErrorCode::OffsetNotAvailable {
@@ -201,12 +205,13 @@ impl KafkaConsumer {
         }
         let (backoff, validates) = (self.backoff, self.validates_positions());
         let Some(assigned) = self.assigned.get_mut(&number) else { return };
-        // UNKNOWN_LEADER_EPOCH only says that the broker has not applied the newest metadata yet: it may still be the right
-        // replica.
+        // UNKNOWN_LEADER_EPOCH only means that the broker has not applied the latest metadata yet, so the consumer keeps its
+        // preferred read replica.
         if code != ErrorCode::UnknownLeaderEpoch {
             assigned.preferred = None;
         }
-        // Each poll throws while the right is missing, and the position stays: reading goes on when the right is back.
+        // In Kafka, every poll throws an exception while the permission is missing. The position does not change, so consumption
+        // resumes once the permission is granted.
         if code == ErrorCode::TopicAuthorizationFailed {
             if assigned.refusals == 0 {
                 assigned.report(code, cx);
@@ -216,7 +221,7 @@ impl KafkaConsumer {
             assigned.become_stopped(offset, code, cx);
             return;
         }
-        // The position stays before the corrupt batch, so that the application gets the error again until it seeks past it.
+        // The position stays before the corrupt batch, so the application keeps receiving the error until it seeks past the batch.
         if code == ErrorCode::CorruptMessage {
             assigned.report(code, cx);
         }
@@ -225,7 +230,7 @@ impl KafkaConsumer {
         assigned.retry_at = Some(retry_at);
         self.timers.set(ClientTimer::Partition(number), retry_at, cx.trail());
         let leader_known = assigned.partition.zip(leader);
-        // The response names the new leader, so there is no need to wait for new metadata (KIP-951).
+        // If the response identifies the new leader, the consumer does not need to wait for a metadata refresh (KIP-951).
         if let Some((_, leader)) = leader_known.filter(|(partition, leader)| self.metadata.advance_leader(*partition, *leader)) {
             assigned.follow_leader(Some(leader), validates);
         }

@@ -1,10 +1,10 @@
-//! The partitions of a group member: assigned, revoked or lost. The application learns of each by its rebalance listener.
+//! Tracks the partitions that a group member is assigned, revokes or loses. The consumer reports each change to the application's
+//! rebalance listener.
 //!
-//! Invariant: no record of a partition is returned after it was revoked or lost. A partition that is assigned again starts at the
-//! group's committed offset, whatever was read of it before.
+//! Invariant: a poll never returns records from a partition that has been revoked or lost. If a partition is assigned again,
+//! consumption restarts at the group's committed offset, regardless of the previous position.
 //!
-//! Source: Kafka's `ConsumerCoordinator.invokePartitionsRevoked` and the like, `SubscriptionState`; KIP-429. Called by: classic,
-//! consumer_protocol, commands.
+//! Source: Kafka's `ConsumerCoordinator.invokePartitionsRevoked`, related methods and `SubscriptionState`; KIP-429.
 
 use std::sync::Arc;
 
@@ -16,29 +16,29 @@ use tribunal_model::event::ClientFact;
 use tribunal_model::ids::{PartitionIndex, TopicPartition};
 use tribunal_model::protocol::NamedPartition;
 
-/// How a member loses partitions.
+/// The reason why partitions are removed from a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RemovalReason {
-    /// Revoked in a rebalance: no other member has them yet.
+    /// The partitions were revoked in a rebalance, and no other member owns them yet.
     Revoked,
-    /// Lost with the membership: another member may have them already.
+    /// The consumer lost its group membership, so another member may already own the partitions.
     Lost,
 }
 
 impl KafkaConsumer {
-    /// Its partitions, by name.
+    /// Returns the assigned partitions, identified by topic name.
     pub(super) fn owned_names(&self) -> Vec<NamedPartition> {
         self.assigned.values().filter_map(|assigned| self.name_of(assigned)).collect()
     }
 
-    /// Its partitions, in order.
+    /// Returns the assigned partitions in sorted order.
     pub(super) fn owned(&self) -> Vec<TopicPartition> {
         let mut owned: Vec<_> = self.assigned.values().filter_map(|assigned| assigned.partition).collect();
         owned.sort_unstable();
         owned
     }
 
-    /// The numbers of the partitions that `selects` selects.
+    /// Returns the local IDs of the assigned partitions that match the predicate `selects`.
     pub(super) fn numbers_of(&self, selects: impl Fn(&AssignedPartition) -> bool) -> Vec<u32> {
         self.assigned.iter().filter(|(_, assigned)| selects(assigned)).map(|(number, _)| *number).collect()
     }
@@ -48,7 +48,7 @@ impl KafkaConsumer {
         Some(NamedPartition { topic: topic.to_owned(), partition: assigned.index })
     }
 
-    /// Starts to read a partition.
+    /// Adds a partition to the assignment and returns its local ID.
     pub(super) fn add(&mut self, topic: &str, index: PartitionIndex, from: StartFrom, cx: &mut Context<'_>) -> u32 {
         let topic_index = self.metadata.topic_index(topic);
         let number = self.next_number;
@@ -63,7 +63,7 @@ impl KafkaConsumer {
         number
     }
 
-    /// Stops reading partitions.
+    /// Removes partitions from the assignment and returns the removed partitions.
     pub(super) fn remove(&mut self, numbers: &[u32]) -> Vec<TopicPartition> {
         let mut removed = Vec::new();
         for number in numbers {
@@ -74,7 +74,7 @@ impl KafkaConsumer {
         removed
     }
 
-    /// Starts to read the assigned partitions. Those that it has already stay as they are.
+    /// Adds the new partitions in `assignment`, leaving the partitions that are already assigned unchanged.
     pub(super) fn take(&mut self, assignment: &[NamedPartition], cx: &mut Context<'_>) {
         let owned = self.owned_names();
         let new = assignment.iter().filter(|named| !owned.contains(named)).cloned().collect();
@@ -84,13 +84,13 @@ impl KafkaConsumer {
             taken.extend(self.assigned.get(&number).and_then(|assigned| assigned.partition));
         }
         self.notify(|| ConsumerNotice::Partitions(PartitionChange::Assigned, new));
-        // The listener is called after every rebalance, also if there are no new partitions (KIP-429).
+        // The rebalance listener is called after every rebalance, even if no partitions were added (KIP-429).
         let Some(group) = &self.group else { return };
         let (group, epoch) = (group.identity.group.clone(), group.member_epoch().epoch);
         cx.emit(ClientFact::PartitionsAssigned { group, epoch, partitions: Arc::new(taken) });
     }
 
-    /// Stops reading partitions, and reports them as revoked or lost if there are any.
+    /// Removes partitions from the assignment and reports any removed partitions as revoked or lost.
     pub(super) fn release(&mut self, numbers: &[u32], how: RemovalReason, cx: &mut Context<'_>) {
         if how == RemovalReason::Lost && !numbers.is_empty() {
             let names = self.names_of(numbers);
@@ -98,7 +98,7 @@ impl KafkaConsumer {
         }
         self.forget_listener();
         let removed = self.remove(numbers);
-        // Kafka differs: under the eager protocol the listener is called with an empty set, too.
+        // Kafka differs: under the eager protocol, it calls the listener even if the set of partitions is empty.
         let Some(group) = self.group.as_ref().filter(|_| !removed.is_empty()) else { return };
         let (group, epoch, partitions) = (group.identity.group.clone(), group.member_epoch().epoch, Arc::new(removed));
         cx.emit(match how {
@@ -112,8 +112,8 @@ impl KafkaConsumer {
         self.release(&numbers, how, cx);
     }
 
-    /// Returns no more records of these partitions: they are revoked as soon as a commit is answered. Source: Kafka's
-    /// `markPendingRevocation`.
+    /// Stops polls from returning records for the given partitions, which will be revoked once the pending commit completes
+    /// (Kafka's `markPendingRevocation`).
     pub(super) fn mark_pending_revocation(&mut self, partitions: &[u32]) {
         for (number, assigned) in &mut self.assigned {
             assigned.is_pending_revocation = partitions.contains(number);

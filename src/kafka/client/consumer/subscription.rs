@@ -1,7 +1,8 @@
-//! What a consumer reads: explicitly assigned partitions, or those that it is assigned as a member of a group.
+//! Manages a consumer's subscription. A consumer either has manually assigned partitions, or subscribes to topics by name or
+//! pattern and receives partitions from its group. A subscribed consumer leaves the group when it unsubscribes or exceeds
+//! `max.poll.interval.ms`.
 //!
-//! Source: Kafka's `SubscriptionState`, `ConsumerCoordinator.onLeavePrepare`, `AbstractCoordinator.maybeLeaveGroup`. Called by:
-//! commands, metadata, deadlines.
+//! Source: Kafka's `SubscriptionState`, `ConsumerCoordinator.onLeavePrepare` and `AbstractCoordinator.maybeLeaveGroup`.
 
 use std::sync::Arc;
 
@@ -19,23 +20,23 @@ use tribunal_model::protocol::Request;
 
 #[derive(Clone, Debug)]
 pub(super) enum SubscriptionState {
-    /// Explicitly assigned partitions, or none.
+    /// The consumer has no subscription and reads only manually assigned partitions, if any.
     AssignedPartition,
-    /// These topics.
+    /// The consumer subscribes to the listed topics.
     Topics(Vec<String>),
-    /// The topics whose names match a regular expression.
+    /// The consumer subscribes to all topics whose names match a regular expression.
     Pattern {
         text: String,
         pattern: Pattern,
-        /// The topics that match now, in order.
+        /// The topics that currently match the pattern, sorted by name.
         matching: Vec<String>,
-        /// The version of the metadata at the time of the subscription: the topics are known with the next one.
+        /// The metadata version at the time of subscribing. The matching topics are not known until the next metadata update.
         metadata_version: u32,
     },
 }
 
 impl KafkaConsumer {
-    /// Whether it is a member of its group, or tries to become one.
+    /// Returns whether the consumer has a subscription, and is therefore a group member or is trying to join.
     pub(in crate::client) fn is_subscribed(&self) -> bool {
         match self.subscription {
             SubscriptionState::AssignedPartition => false,
@@ -43,7 +44,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The topics it subscribes to, as far as their names are known.
+    /// Returns the subscribed topics, including the known topics that match a pattern subscription.
     pub(super) fn subscribed_topics(&self) -> &[String] {
         match &self.subscription {
             SubscriptionState::AssignedPartition => &[],
@@ -66,7 +67,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The topics it subscribes to by name.
+    /// Returns the topics that the consumer subscribes to by name.
     pub(super) fn named_topics(&self) -> Vec<String> {
         match &self.subscription {
             SubscriptionState::Topics(topics) => topics.clone(),
@@ -74,7 +75,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// The regular expression it subscribes to; empty for none.
+    /// Returns the subscribed regular expression, or an empty string if the consumer has no pattern subscription.
     pub(super) fn pattern_text(&self) -> String {
         match &self.subscription {
             SubscriptionState::Pattern { text, .. } => text.clone(),
@@ -111,7 +112,7 @@ impl KafkaConsumer {
             return;
         };
         let id = group.identity.group.clone();
-        // Partitions are either assigned by the application or by the group, never both.
+        // Manual assignment and group assignment are mutually exclusive.
         if !self.is_subscribed() {
             let numbers = self.numbers_of(|_| true);
             self.remove(&numbers);
@@ -119,7 +120,7 @@ impl KafkaConsumer {
         self.subscription = subscription;
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
-            // A new subscription may be what the coordinator accepts, so a failed member tries again.
+            // The coordinator may accept the new subscription, so a failed member tries to join again.
             Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => member.join_again(),
             Some(ProtocolMember::Consumer(member))
                 if matches!(member.state, MembershipState::Unsubscribed | MembershipState::Failed) =>
@@ -131,7 +132,7 @@ impl KafkaConsumer {
         self.review_subscription(cx);
     }
 
-    /// Reports to the application that it cannot be a member.
+    /// Reports an error that prevents the consumer from being a group member.
     fn report_refusal(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         let (group, member) = match &self.group {
             Some(group) => (group.identity.group.clone(), group.member_epoch().member),
@@ -140,10 +141,10 @@ impl KafkaConsumer {
         cx.emit(ClientFact::MembershipLost { group, member, code });
     }
 
-    /// Applies new metadata: topics may have been created or deleted.
+    /// Re-evaluates the subscription after a metadata refresh, because topics may have been created or deleted.
     pub(super) fn review_subscription(&mut self, _: &mut Context<'_>) {
         if let SubscriptionState::Pattern { pattern, matching, .. } = &mut self.subscription {
-            // Internal topics are left out (`exclude.internal.topics`).
+            // Patterns do not match internal topics (`exclude.internal.topics`).
             let fits = |name: &str| !is_internal(name) && pattern.matches(name);
             let mut names: Vec<String> =
                 self.metadata.existing().filter(|(name, _)| fits(name)).map(|(name, _)| name.to_owned()).collect();
@@ -153,8 +154,8 @@ impl KafkaConsumer {
         self.review_membership();
     }
 
-    /// A classic member joins again if its topics differ from those that it joined with, or, as the leader, computed the
-    /// assignment for.
+    /// Makes a classic member rejoin if its subscribed topics have changed since it joined. The group leader also rejoins if the
+    /// topics used to compute the assignment have changed.
     pub(super) fn review_membership(&mut self) {
         let Some(ProtocolMember::Classic(member)) = self.group.as_mut().map(|group| &mut group.member) else { return };
         let subscribed: &[String] = match &self.subscription {
@@ -167,7 +168,7 @@ impl KafkaConsumer {
         });
     }
 
-    /// The coordinator rejected the member for good: reports that to the application. Reading stops with the next poll.
+    /// Reports a fatal error from the coordinator to the application. The consumer loses its partitions during the next poll.
     pub(super) fn fail_membership(&mut self, code: ErrorCode, cx: &mut Context<'_>) {
         self.report_refusal(code, cx);
         self.notify(|| ConsumerNotice::Failed(code, None));
@@ -181,7 +182,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Whether the consumer has a membership that has not failed for good.
+    /// Returns whether the consumer is subscribed and has not received a fatal membership error.
     pub(super) fn needs_membership(&self) -> bool {
         let is_hopeful = match self.group.as_ref().map(|group| &group.member) {
             Some(ProtocolMember::Classic(member)) => member.state != JoinState::Failed,
@@ -191,27 +192,28 @@ impl KafkaConsumer {
         is_hopeful && self.is_subscribed()
     }
 
-    /// Starts `max.poll.interval.ms`, within which the application has to poll again.
+    /// Starts the `max.poll.interval.ms` timer, which limits the time until the application's next poll.
     pub(in crate::client) fn start_poll_interval(&mut self, cx: &mut Context<'_>) {
         let timer = ClientTimer::Group(GroupTimer::PollInterval);
-        // Only a poll ends the interval. A commit in between does not start it again.
+        // Only a poll resets the poll interval, so a commit between polls must not restart the timer.
         if self.is_subscribed() && self.timers.due(&timer).is_none() {
             self.timers.set(timer, cx.mono().plus(self.setup.config.max_poll_interval), cx.trail());
         }
     }
 
-    /// The application polls.
+    /// Stops the `max.poll.interval.ms` timer when the application polls.
     pub(in crate::client) fn end_poll_interval(&mut self) {
         self.timers.cancel(ClientTimer::Group(GroupTimer::PollInterval));
     }
 
     // ANCHOR: poll-overdue
-    /// The application has not polled for `max.poll.interval.ms`: the member leaves the group, so that others can have its
-    /// partitions. The application loses them at its next poll. (A static classic member only stops its heartbeats.)
+    /// Leaves the group because the application has not polled for `max.poll.interval.ms`, so that the partitions can be
+    /// reassigned. The application learns during its next poll that the partitions are lost. A static member of a classic group
+    /// stops sending heartbeats instead of leaving.
     pub(super) fn handle_poll_overdue(&mut self, cx: &mut Context<'_>) {
         let Some(group) = self.group.as_ref().filter(|_| self.is_subscribed()) else { return };
-        // Under the consumer protocol this is noticed with the next heartbeat, because the thread that sends them sleeps in
-        // between; under the classic one the thread checks every `retry.backoff.ms`.
+        // Under the consumer protocol, the background thread sleeps between heartbeats, so it detects the timeout only at the next
+        // heartbeat. Under the classic protocol, the heartbeat thread checks every `retry.backoff.ms`.
         let next_heartbeat = self.timers.due(&ClientTimer::Group(GroupTimer::Heartbeat)).filter(|at| *at > cx.mono());
         if let (ProtocolMember::Consumer(_), Some(at)) = (&group.member, next_heartbeat) {
             self.timers.set(ClientTimer::Group(GroupTimer::PollInterval), at, cx.trail());
@@ -221,7 +223,7 @@ impl KafkaConsumer {
         self.notify(|| ConsumerNotice::PollOverdue);
         self.send_leave(cx);
         match self.group.as_mut().map(|group| &mut group.member) {
-            // Others are assigned its partitions now. Under the old member id it would be an unknown member.
+            // Reset the member ID, because the coordinator reassigns the partitions and no longer recognizes the old ID.
             Some(ProtocolMember::Classic(member)) => member.forget(),
             Some(ProtocolMember::Consumer(member)) if member.is_alive() => {
                 member.state = MembershipState::Stale;
@@ -233,13 +235,13 @@ impl KafkaConsumer {
     }
     // ANCHOR_END: poll-overdue
 
-    /// Sends the request that leaves the group, if the consumer is a member and its protocol has one. Returns whether an answer
-    /// will come.
+    /// Sends a request to leave the group if the consumer is a member and its protocol requires such a request. Returns whether a
+    /// response is expected.
     fn send_leave(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(group) = self.group.as_ref() else { return false };
         let leave_heartbeat: Option<Request> = match &group.member {
             ProtocolMember::Classic(member) => member.leave(&group.identity).map(Into::into),
-            // Without an epoch the coordinator does not know the member yet.
+            // A member without an epoch has not joined the group yet.
             ProtocolMember::Consumer(member) if member.is_alive() && member.epoch > 0 => {
                 Some(member.leave_heartbeat(&group.identity).into())
             }
@@ -249,7 +251,7 @@ impl KafkaConsumer {
         leave_heartbeat.is_some_and(|leave_heartbeat| self.send_to_coordinator(leave_heartbeat, GroupRequest::Leave, timeout, cx))
     }
 
-    /// Revokes all partitions and leaves the group. Returns whether the coordinator will answer.
+    /// Revokes all partitions and leaves the group. Returns whether a response from the coordinator is expected.
     pub(in crate::client) fn unsubscribe(&mut self, cx: &mut Context<'_>) -> bool {
         if !self.is_subscribed() {
             let numbers = self.numbers_of(|_| true);
@@ -261,7 +263,8 @@ impl KafkaConsumer {
             Some(ProtocolMember::Consumer(member)) => member.epoch > 0,
             None => false,
         };
-        // Without a membership other members may have the partitions already (`ConsumerCoordinator.onLeavePrepare`).
+        // If the consumer is no longer a member, its partitions are lost, because other members may already own them
+        // (`ConsumerCoordinator.onLeavePrepare`).
         self.release_all(if is_member { RemovalReason::Revoked } else { RemovalReason::Lost }, cx);
         let is_leaving = self.send_leave(cx);
         let Some(group) = &mut self.group else { return false };

@@ -1,17 +1,20 @@
-//! A member of the classic protocol: it joins, computes the assignment or receives it, sends heartbeats, and joins again.
+//! The member state machine for the classic group protocol.
+//!
+//! A member sends JoinGroup and waits for the coordinator to start a new generation. The group leader then computes the assignment,
+//! and every member receives its partitions in a SyncGroup response. The member sends heartbeats until the coordinator signals the
+//! next rebalance, and then rejoins.
 //!
 //! ```text
-//! Unjoined ──JoinGroup──► Joining ──leader──► Assigning ─SyncGroup──► Syncing ──► Synced ──at a poll──► Stable
+//! Unjoined ──JoinGroup──► Joining ──leader──► Assigning ─SyncGroup──► Syncing ──► Synced ──next poll──► Stable
 //!    ▲  ▲                    │ └──── others ────────────SyncGroup──────▲ │                               │
 //!    │  └─ MEMBER_ID_REQUIRED┘                                           │                               │
-//!    └────────── generation or id rejected, or max.poll.interval.ms ◄────┴── REBALANCE_IN_PROGRESS ◄─────┘
-//! Failed: the coordinator rejected the member for good (FENCED_INSTANCE_ID, for example)
+//!    └────────── generation or ID rejected, or max.poll.interval.ms ◄────┴── REBALANCE_IN_PROGRESS ◄─────┘
+//! Failed: the coordinator returned a fatal error, such as FENCED_INSTANCE_ID
 //! ```
 //!
-//! Invariant: generation and member id are kept until the coordinator rejects them.
+//! Invariant: the member keeps its generation and member ID until the coordinator rejects them.
 //!
-//! Source: Kafka's `AbstractCoordinator`, `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429, KIP-814.
-//! Called by: `consumer/classic`.
+//! Source: Kafka's `AbstractCoordinator` and `ConsumerCoordinator`; KIP-62, KIP-345, KIP-394, KIP-429, KIP-814.
 
 use crate::client::consumer::commits::CommitId;
 use std::collections::BTreeMap;
@@ -29,63 +32,63 @@ use tribunal_model::protocol::{
 
 use super::GroupIdentity;
 
-/// The state of a classic member.
+/// The state of a member in the classic group protocol.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::client) enum JoinState {
-    /// Not a member, or about to join again.
+    /// The consumer is not a member or is about to rejoin.
     Unjoined,
-    /// JoinGroup is in flight.
+    /// A JoinGroup request is in flight.
     Joining,
-    /// It is the leader, and waits for metadata of the members' topics that is newer than this version.
+    /// The member is the group leader and is waiting for topic metadata newer than the given version.
     Assigning(Box<JoinGroupResponse>, u32),
-    /// SyncGroup is in flight.
+    /// A SyncGroup request is in flight.
     Syncing,
-    /// It has received its assignment, and applies it at the next poll; if topics in it are unknown, when the metadata is newer
-    /// than this version.
+    /// The member has received its assignment and will apply it during the next poll. If the assignment contains unknown topics,
+    /// the member first waits for metadata newer than the given version.
     Synced(Vec<NamedPartition>, Option<u32>),
-    /// It has applied its assignment.
+    /// The member has applied its assignment.
     Stable,
-    /// Rejected for good; the application got the error.
+    /// The coordinator returned a fatal error, which was reported to the application.
     Failed,
 }
 
-/// What a refused request of a member requires of the rest of the consumer.
+/// The action that the consumer must take after the coordinator rejects a membership request.
 #[must_use]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::client) enum Consequence {
     None,
-    /// This broker does not coordinate the group.
+    /// The given broker is not the group coordinator, so the consumer must rediscover the coordinator.
     SeekCoordinator(BrokerId),
-    /// It waits before the next request; the number of errors in a row.
+    /// The consumer must back off before the next request. The value is the number of consecutive errors.
     BackOff(u32),
-    /// It was this member, and is none any more. Its partitions are lost at the next poll.
+    /// The consumer has lost its membership under the given member ID. The next poll reports its partitions as lost.
     Lost(MemberId, ErrorCode),
-    /// The coordinator rejects it for good.
+    /// The coordinator returned a fatal error.
     Fail(ErrorCode),
 }
 
 #[derive(Clone, Debug)]
 pub(in crate::client) struct ClassicMembership {
     pub(in crate::client) state: JoinState,
-    /// The member id; empty until the coordinator assigns one (KIP-394).
+    /// The member ID, which is empty until the coordinator assigns one (KIP-394).
     pub(in crate::client) id: MemberId,
-    /// The generation; -1 without one.
+    /// The current generation, or -1 if the member has no generation.
     pub(in crate::client) generation: i32,
-    /// It has to join again.
+    /// Whether the member must rejoin the group.
     pub(in crate::client) needs_rejoin: bool,
-    /// It has revoked the partitions that have to be revoked before it joins.
+    /// Whether the member has finished revoking partitions in preparation for joining.
     pub(in crate::client) is_prepared: bool,
-    /// The commit that has to be answered before partitions are revoked.
+    /// The commit that must complete before partitions are revoked.
     pub(in crate::client) last_commit: Option<CommitId>,
-    /// Consecutive errors.
+    /// The number of consecutive errors.
     pub(in crate::client) failures: u32,
     pub(in crate::client) is_heartbeat_in_flight: bool,
-    /// The topics of its last JoinGroup.
+    /// The topics in the member's last JoinGroup request.
     joined_topics: Vec<String>,
-    /// As the leader: the topics of the assignment with their numbers of partitions, to notice changes (Kafka's
-    /// `assignmentSnapshot`).
+    /// The topics and partition counts that the group leader used for the assignment, which it keeps to detect metadata changes
+    /// (Kafka's `assignmentSnapshot`).
     assigned_topics: Option<SortedMap<String, Option<u32>>>,
-    /// Its last assignment with the generation, for the sticky assignor.
+    /// The member's last assignment and its generation, which the sticky assignor needs.
     last_assignment: (Vec<NamedPartition>, i32),
     strategy: Option<Strategy>,
     strategies: Vec<Strategy>,
@@ -110,12 +113,13 @@ impl ClassicMembership {
         }
     }
 
-    /// Whether it may keep its partitions while it joins again: only if all its assignors are cooperative (KIP-429).
+    /// Returns whether the member may keep its partitions while rejoining, which requires all of its assignors to be cooperative
+    /// (KIP-429).
     pub(in crate::client) fn is_cooperative(&self) -> bool {
         self.strategies.iter().all(|strategy| is_cooperative(*strategy))
     }
 
-    /// Whether it sends heartbeats.
+    /// Returns whether the member sends heartbeats in its current state.
     pub(in crate::client) fn is_alive(&self) -> bool {
         match self.state {
             JoinState::Assigning(..) | JoinState::Syncing | JoinState::Synced(..) | JoinState::Stable => true,
@@ -123,7 +127,7 @@ impl ClassicMembership {
         }
     }
 
-    /// Whether it has to send JoinGroup.
+    /// Returns whether the member needs to send a JoinGroup request.
     pub(in crate::client) fn has_to_join(&self) -> bool {
         match self.state {
             JoinState::Unjoined => true,
@@ -132,10 +136,10 @@ impl ClassicMembership {
         }
     }
 
-    /// Checks new metadata: the member joins again if its topics changed or, as the leader, if the topics of the assignment
-    /// changed.
+    /// Requests a rejoin if the member's subscribed topics have changed. The group leader also requests a rejoin if the partition
+    /// count of an assigned topic has changed.
     pub(in crate::client) fn review(&mut self, subscribed: &[String], partitions_of: impl Fn(&str) -> Option<u32>) {
-        // During a rebalance nothing is compared: the check is repeated when the assignment is applied.
+        // Skip the comparison during a rebalance, because it is repeated when the assignment is applied.
         if self.state != JoinState::Stable {
             return;
         }
@@ -143,7 +147,7 @@ impl ClassicMembership {
         self.needs_rejoin |= self.joined_topics != subscribed || planned.any(|(topic, count)| partitions_of(topic) != *count);
     }
 
-    /// JoinGroup, with the subscription for each assignor.
+    /// Builds a JoinGroup request with one subscription for each configured assignor.
     pub(in crate::client) fn join(
         &mut self,
         identity: &GroupIdentity,
@@ -153,15 +157,15 @@ impl ClassicMembership {
     ) -> JoinGroupRequest {
         self.state = JoinState::Joining;
         self.needs_rejoin = false;
-        // Only the leader watches the topics, and the next rebalance may have another leader.
+        // Only the group leader watches the assigned topics, and the next rebalance may elect a different leader.
         self.assigned_topics = None;
         self.joined_topics = topics.to_vec();
         let rack = config.client_rack.as_ref().map(|rack| rack.as_ref().clone());
         let (last_assignment, generation) = (&self.last_assignment, self.generation);
         let protocol = |strategy: &Strategy| {
             let (owned, generation) = match strategy {
-                // An eager member has revoked its partitions by now, so this assignor gets the last assignment instead
-                // (`StickyAssignor.subscriptionUserData`).
+                // An eager member has already revoked its partitions, so it sends its previous assignment to the sticky assignor
+                // instead (`StickyAssignor.subscriptionUserData`).
                 Strategy::Sticky => last_assignment.clone(),
                 Strategy::Range | Strategy::RoundRobin | Strategy::CooperativeSticky => (owned.to_vec(), generation),
             };
@@ -174,12 +178,12 @@ impl ClassicMembership {
             client: identity.client.clone(),
             session_timeout: config.session_timeout,
             rebalance_timeout: config.max_poll_interval,
-            // All assignors are sent: the coordinator chooses one that every member supports.
+            // The member lists all of its assignors, and the coordinator selects an assignor that every member supports.
             protocols: self.strategies.iter().map(protocol).collect(),
         }
     }
 
-    /// Applies the answer to JoinGroup.
+    /// Applies a successful JoinGroup response.
     pub(in crate::client) fn follow_join(&mut self, response: &JoinGroupResponse) {
         self.id = response.member.clone();
         self.generation = response.generation;
@@ -188,7 +192,7 @@ impl ClassicMembership {
         self.failures = 0;
     }
 
-    /// SyncGroup; the leader's has the assignment.
+    /// Builds a SyncGroup request, which includes the group's assignment if this member is the leader.
     pub(in crate::client) fn sync(&mut self, identity: &GroupIdentity, assignment: Assignment) -> SyncGroupRequest {
         self.state = JoinState::Syncing;
         SyncGroupRequest {
@@ -201,8 +205,8 @@ impl ClassicMembership {
         }
     }
 
-    /// Computes the assignment, as the leader. `subscribed` are the members' topics with their numbers of partitions, `None` for
-    /// a topic that does not exist. From now on the leader watches them for changes.
+    /// Computes the assignment as the group leader and starts watching the subscribed topics for changes. `subscribed` maps each
+    /// subscribed topic to its partition count, or to `None` if the topic does not exist.
     pub(in crate::client) fn compute_assignment(
         &mut self,
         response: &JoinGroupResponse,
@@ -217,8 +221,8 @@ impl ClassicMembership {
         };
         let members: Vec<AssignorMember> = response.members.iter().map(member).collect();
         let assignment = match self.strategy {
-            // A static leader that returns does not change the assignment: the coordinator answers its SyncGroup with the present
-            // one (KIP-814).
+            // A static leader that rejoins after a restart skips the assignment, and the coordinator returns the current assignment
+            // in the SyncGroup response (KIP-814).
             Some(strategy) if !response.skip_assignment => assign(strategy, &members, &topics),
             Some(_) | None => Assignment::new(),
         };
@@ -226,7 +230,7 @@ impl ClassicMembership {
         assignment
     }
 
-    /// The assignment is applied.
+    /// Records that the member has applied its assignment.
     pub(in crate::client) fn become_stable(&mut self, assignment: Vec<NamedPartition>) {
         self.state = JoinState::Stable;
         self.is_prepared = false;
@@ -246,17 +250,18 @@ impl ClassicMembership {
         }
     }
 
-    /// LeaveGroup, if the consumer is a member. A static member does not leave: it is expected to return (KIP-345).
+    /// Builds a LeaveGroup request if the consumer is a dynamic member. A static member does not leave the group, because it is
+    /// expected to return (KIP-345).
     pub(in crate::client) fn leave(&self, identity: &GroupIdentity) -> Option<LeaveGroupRequest> {
         let may_leave = identity.instance.is_none() && !self.id.is_empty() && self.state != JoinState::Unjoined;
         may_leave.then(|| LeaveGroupRequest { group: identity.group.clone(), members: vec![(self.id.clone(), None)] })
     }
 
-    /// JoinGroup was refused.
+    /// Handles an error in a JoinGroup response.
     pub(in crate::client) fn refuse_join(&mut self, from: BrokerId, code: ErrorCode, member: &MemberId) -> Consequence {
         if code == ErrorCode::MemberIdRequired {
-            // The coordinator has only assigned a member id, and the member joins with it now. Otherwise a client whose answers are
-            // lost would leave a new member behind with each attempt (KIP-394).
+            // The coordinator has assigned a member ID, and the member must now rejoin with that ID. Without this extra round trip,
+            // a client that keeps losing responses would create a new member with every attempt (KIP-394).
             self.join_again();
             self.id = member.clone();
             return Consequence::None;
@@ -264,13 +269,13 @@ impl ClassicMembership {
         self.refuse_round(from, code)
     }
 
-    /// JoinGroup or SyncGroup was refused.
+    /// Handles an error in a JoinGroup or SyncGroup response.
     pub(in crate::client) fn refuse_round(&mut self, from: BrokerId, code: ErrorCode) -> Consequence {
         self.join_again();
         match code {
             ErrorCode::UnknownMemberId | ErrorCode::IllegalGeneration => self.lose_membership(code),
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => Consequence::SeekCoordinator(from),
-            // Another rebalance has begun: the member joins again without a back-off, because the others are waiting for it.
+            // Another rebalance has started, so rejoin without a backoff, because the other members are waiting.
             ErrorCode::RebalanceInProgress => Consequence::None,
             code if code.is_retriable() || code == ErrorCode::UnknownServerError => {
                 self.failures = self.failures.saturating_add(1);
@@ -280,21 +285,22 @@ impl ClassicMembership {
         }
     }
 
-    /// The coordinator has refused a request that it sent as this member, which counts if it still is.
+    /// Handles an error for a request that was sent with the member ID and generation in `sent`. The error is ignored if that
+    /// identity is no longer current.
     pub(in crate::client) fn refuse_member(&mut self, sent: &MemberEpoch, code: ErrorCode) -> Consequence {
         if *sent != self.member_epoch() || !self.is_alive() {
             return Consequence::None;
         }
         match code {
-            // The member keeps its partitions and its heartbeats until the next poll: the coordinator waits for it up to the
-            // rebalance timeout (KIP-62).
+            // The member keeps its partitions and continues to send heartbeats until the next poll. The coordinator waits up to the
+            // rebalance timeout for the member to rejoin (KIP-62).
             ErrorCode::RebalanceInProgress => {
                 self.needs_rejoin = true;
                 Consequence::None
             }
             ErrorCode::IllegalGeneration | ErrorCode::UnknownMemberId => self.lose_membership(code),
-            // Another consumer uses the same `group.instance.id`. If this one joined again, the two would fence each other in
-            // turn (KIP-345).
+            // Another consumer is using the same `group.instance.id`. The error is fatal, because the two consumers would otherwise
+            // keep fencing each other (KIP-345).
             ErrorCode::FencedInstanceId => Consequence::Fail(code),
             _ => Consequence::None,
         }
@@ -302,8 +308,8 @@ impl ClassicMembership {
 
     fn lose_membership(&mut self, code: ErrorCode) -> Consequence {
         let was = self.id.clone();
-        // An outdated generation does not make the member id invalid. Joining with the same id does not leave an old member
-        // behind that the others would have to wait for.
+        // A stale generation does not invalidate the member ID. Rejoining with the same ID avoids leaving a dead member in the
+        // group, which would delay the rebalance.
         if code == ErrorCode::IllegalGeneration {
             self.forget_generation();
         } else {
@@ -312,13 +318,14 @@ impl ClassicMembership {
         Consequence::Lost(was, code)
     }
 
-    /// Joins again, with the same member id and generation.
+    /// Requests a rejoin with the same member ID and generation.
     pub(in crate::client) fn join_again(&mut self) {
         self.state = JoinState::Unjoined;
         self.needs_rejoin = true;
     }
 
-    /// Its generation is outdated: its partitions are lost. The member id may still be valid.
+    /// Resets a stale generation, which causes the member to lose its partitions. The member ID is kept because it may still be
+    /// valid.
     fn forget_generation(&mut self) {
         self.join_again();
         self.generation = -1;
@@ -327,15 +334,15 @@ impl ClassicMembership {
         self.last_commit = None;
     }
 
-    /// It is no member any more: forgets the member id, too.
+    /// Resets both the generation and the member ID after the consumer has lost its membership.
     pub(in crate::client) fn forget(&mut self) {
         self.forget_generation();
         self.id = MemberId::default();
     }
 
-    /// The coordinator rejected it for good.
+    /// Moves the member to the failed state after a fatal error from the coordinator.
     pub(in crate::client) fn become_failed(&mut self, code: ErrorCode) {
-        assert!(!code.is_retriable(), "retriable errors are retried");
+        assert!(!code.is_retriable(), "a retriable error must not fail the member");
         self.forget();
         self.state = JoinState::Failed;
     }

@@ -1,26 +1,29 @@
-//! A member of the consumer protocol (KIP-848): its heartbeats report its subscription and its partitions, and the answers have
-//! its target assignment.
+//! The member state machine for the consumer group protocol (KIP-848).
+//!
+//! A member reports its subscription and owned partitions in heartbeats, and the coordinator returns the member's target assignment
+//! in the responses. The member reconciles its partitions with that target during a poll and acknowledges the result in its next
+//! heartbeat.
 //!
 //! ```text
-//! Unsubscribed ──────────► Joining ──assignment──► Reconciling ──at a poll: revokes, takes──────► Acknowledging ──► Stable
+//! Unsubscribed ──────────► Joining ──assignment──► Reconciling ──next poll: revoke, assign──────► Acknowledging ──► Stable
 //!    ▲                      ▲ ▲                         ▲                                                          │
-//!    │                      │ └── at a poll: loses all ◄──── Fenced (FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID) ◄─────┤
-//!    │                      └──── at a poll: loses all ◄──── Stale (max.poll.interval.ms is over) ◄────────────────┤
+//!    │                      │ └── next poll: all lost ◄───── Fenced (FENCED_MEMBER_EPOCH, UNKNOWN_MEMBER_ID) ◄─────┤
+//!    │                      └──── next poll: all lost ◄───── Stale (max.poll.interval.ms expired) ◄────────────────┤
 //!    └── unsubscribe, close: epoch -1, or -2 for a static member, which is expected to return ◄───────────────────┘
-//! Failed: the coordinator rejected the member for good (FENCED_INSTANCE_ID, UNSUPPORTED_ASSIGNOR, for example)
+//! Failed: the coordinator returned a fatal error, such as FENCED_INSTANCE_ID or UNSUPPORTED_ASSIGNOR
 //! ```
 //!
-//! Invariant: it reports exactly the partitions that it owns: a partition is added to the report after it was taken, and removed
-//! after it was revoked. While such a report is in flight no partition is taken.
+//! Invariant: a member reports exactly the partitions that it owns, so a heartbeat reflects an assignment or revocation only after
+//! the change has been applied. The member adds no partitions while a heartbeat that reports its owned partitions is in flight.
 //!
-//! Source: Kafka's `ConsumerMembershipManager`, `ConsumerHeartbeatRequestManager`; KIP-848. Called by:
-//! `consumer/consumer_protocol`.
+//! Source: Kafka's `ConsumerMembershipManager` and `ConsumerHeartbeatRequestManager`; KIP-848.
 //!
-//! Kafka differs: there a member takes partitions of an earlier answer while its report is in flight. The report did not include
-//! them, so the coordinator may have counted them as revoked and assigned them to another member: both own them until the next
-//! heartbeat fences the first.
+//! Kafka differs: a member can add partitions from an earlier response while a heartbeat is in flight. Because the heartbeat does
+//! not list those partitions, the coordinator may treat them as revoked and assign them to another member. Both members then own
+//! the partitions until the first member is fenced on its next heartbeat.
 //!
-//! Kafka differs: `MemberState` also has PREPARE_LEAVING and LEAVING; here revoking, reporting it and leaving is one turn.
+//! Kafka differs: its `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated member revokes its partitions,
+//! reports the revocation and leaves the group in a single step.
 
 use crate::client::consumer::commits::CommitId;
 use tribunal_model::config::ConsumerConfig;
@@ -31,32 +34,34 @@ use tribunal_model::time::Duration;
 
 use super::GroupIdentity;
 
-/// The member epoch of a heartbeat that leaves the group.
+/// The member epoch that a member sends in a heartbeat to leave the group.
 const LEAVE_GROUP_MEMBER_EPOCH: i32 = -1;
-/// The member epoch with which a static member leaves temporarily.
+/// The member epoch that a static member sends to leave the group temporarily.
 const LEAVE_GROUP_STATIC_MEMBER_EPOCH: i32 = -2;
 
-/// The state of a member. Source: Kafka's `MemberState`.
+/// The state of a member in the consumer group protocol, based on Kafka's `MemberState`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum MembershipState {
     Unsubscribed,
-    /// It joins the group.
+    /// The member is joining the group.
     Joining,
-    /// Its target assignment differs from its partitions.
+    /// The member's target assignment differs from the partitions that it owns.
     Reconciling,
-    /// It has applied the target assignment, as far as the topics' names are known, and has not reported that yet.
+    /// The member has applied the target assignment for all known topics but has not yet acknowledged it to the coordinator.
     Acknowledging,
-    /// It has the target assignment.
+    /// The member owns exactly its target assignment.
     Stable,
-    /// The coordinator has removed it: the next poll loses its partitions, and it joins again.
+    /// The coordinator has removed the member. During the next poll, the member loses its partitions and rejoins.
     Fenced,
-    /// It left because the application did not poll: the next poll loses its partitions, and it joins again.
+    /// The member left the group because the application stopped polling. During the next poll, the member loses its partitions and
+    /// rejoins.
     Stale,
-    /// Rejected for good; the application got the error.
+    /// The coordinator returned a fatal error, which was reported to the application.
     Failed,
 }
 
-/// The fields of the last heartbeats: those that have not changed are left out. Source: Kafka's `HeartbeatState.SentFields`.
+/// The field values sent in earlier heartbeats, which allow the member to omit unchanged fields (Kafka's
+/// `HeartbeatState.SentFields`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct SentFields {
     topics: Option<Vec<String>>,
@@ -67,17 +72,18 @@ struct SentFields {
 #[derive(Clone, Debug)]
 pub(in crate::client) struct ConsumerMember {
     pub(in crate::client) state: MembershipState,
-    /// The member id, which it chooses itself; empty before it starts.
+    /// The client-generated member ID, which is empty until the member first joins.
     pub(in crate::client) id: MemberId,
-    /// The member epoch; 0 while it joins.
+    /// The member epoch, which is 0 while the member is joining.
     pub(in crate::client) epoch: i32,
     pub(in crate::client) target: Vec<TopicPartition>,
     pub(in crate::client) is_heartbeat_in_flight: bool,
-    /// It reported its partitions before it had taken its whole target assignment: the next answer says what it may still take.
+    /// Whether the member reported its partitions before it owned its whole target assignment. If so, the member must wait for the
+    /// next response to learn which partitions it may still add.
     pub(in crate::client) awaits_target: bool,
-    /// The commit that has to be answered before partitions are revoked.
+    /// The commit that must complete before partitions are revoked.
     pub(in crate::client) last_commit: Option<CommitId>,
-    /// Consecutive errors.
+    /// The number of consecutive errors.
     pub(in crate::client) failures: u32,
     /// The heartbeat interval, which the coordinator sets.
     pub(in crate::client) interval: Duration,
@@ -88,13 +94,13 @@ pub(in crate::client) struct ConsumerMember {
     assignor: Option<String>,
 }
 
-/// The fields of the next heartbeat.
+/// The subscription and owned partitions to report in the next heartbeat.
 pub(in crate::client) struct HeartbeatFields {
-    /// The topics it subscribes to by name.
+    /// The topics that the member subscribes to by name.
     pub(in crate::client) topics: Vec<String>,
-    /// The regular expression it subscribes to; empty for none.
+    /// The subscribed regular expression, or an empty string if the member has no pattern subscription.
     pub(in crate::client) pattern: String,
-    /// Its partitions, in order.
+    /// The partitions that the member owns, in sorted order.
     pub(in crate::client) owned: Vec<TopicPartition>,
 }
 
@@ -118,7 +124,7 @@ impl ConsumerMember {
         }
     }
 
-    /// Whether it sends heartbeats.
+    /// Returns whether the member sends heartbeats in its current state.
     pub(in crate::client) fn is_alive(&self) -> bool {
         match self.state {
             MembershipState::Joining | MembershipState::Reconciling | MembershipState::Acknowledging | MembershipState::Stable => {
@@ -128,13 +134,14 @@ impl ConsumerMember {
         }
     }
 
-    /// Whether the next heartbeat is sent before its interval is over.
+    /// Returns whether the next heartbeat should be sent without waiting for the heartbeat interval.
     pub(in crate::client) fn is_urgent(&self) -> bool {
-        // The others wait for these heartbeats: the coordinator assigns a revoked partition only after it was reported.
+        // Other members are waiting for these heartbeats, because the coordinator reassigns a partition only after its revocation
+        // has been acknowledged.
         matches!(self.state, MembershipState::Joining | MembershipState::Acknowledging)
     }
 
-    /// Joins anew, with all fields.
+    /// Resets the member so that it joins from scratch with a full heartbeat.
     pub(in crate::client) fn become_joining(&mut self) {
         self.state = MembershipState::Joining;
         self.epoch = 0;
@@ -143,13 +150,13 @@ impl ConsumerMember {
         self.reset_sent_fields();
     }
 
-    /// The last heartbeat may not have arrived: the next one has all fields.
+    /// Makes the next heartbeat include all fields, because the previous heartbeat may not have arrived.
     pub(in crate::client) fn reset_sent_fields(&mut self) {
         self.sent_fields = SentFields::default();
         self.sends_all = true;
     }
 
-    /// The next heartbeat, with the fields that have changed since the last one.
+    /// Builds the next heartbeat, which contains only the fields that have changed since the previous heartbeat.
     pub(in crate::client) fn heartbeat(
         &mut self,
         identity: &GroupIdentity,
@@ -166,7 +173,7 @@ impl ConsumerMember {
             rack: self.rack.clone().filter(|_| sends_all),
             client: identity.client.clone(),
             rebalance_timeout: sends_all.then_some(self.rebalance_timeout),
-            // Fields that have not changed are left out, which the coordinator reads as "as before" (KIP-848).
+            // The coordinator treats an omitted field as unchanged (KIP-848).
             topics: Some(topics).filter(|topics| self.sent_fields.topics.as_ref() != Some(topics)),
             pattern: Some(pattern).filter(|pattern| self.sent_fields.pattern.as_deref().unwrap_or_default() != pattern),
             assignor: self.assignor.clone().filter(|_| sends_all),
@@ -180,18 +187,18 @@ impl ConsumerMember {
         }
         if let Some(owned) = &request.owned {
             self.sent_fields.owned = Some(owned.clone());
-            // See the invariant: what is taken after this report must come from a later answer.
+            // To maintain the module's invariant, any partition added after this heartbeat must come from a later response.
             self.awaits_target = !owns_target;
         }
         self.is_heartbeat_in_flight = true;
         if self.state == MembershipState::Acknowledging {
-            // More partitions may have become known or assigned since they were applied (`onHeartbeatRequestGenerated`).
+            // More partitions may have been resolved or assigned since the last reconciliation (`onHeartbeatRequestGenerated`).
             self.state = if owns_target { MembershipState::Stable } else { MembershipState::Reconciling };
         }
         request
     }
 
-    /// The heartbeat that leaves the group; a static member leaves temporarily.
+    /// Builds the heartbeat that leaves the group. A static member leaves only temporarily.
     pub(in crate::client) fn leave_heartbeat(&self, identity: &GroupIdentity) -> ConsumerGroupHeartbeatRequest {
         ConsumerGroupHeartbeatRequest {
             group: identity.group.clone(),
@@ -208,7 +215,7 @@ impl ConsumerMember {
         }
     }
 
-    /// Applies a target assignment. Returns whether it differs from the present partitions.
+    /// Stores a new target assignment. Returns whether the target differs from the partitions that the member owns.
     pub(in crate::client) fn follow_target(&mut self, target: &[TopicPartition], owned: &[TopicPartition]) -> bool {
         self.target = target.to_vec();
         self.target.sort_unstable();

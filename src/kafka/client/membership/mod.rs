@@ -1,16 +1,17 @@
-//! A consumer's state as a group member, and what it knows of the group's coordinator.
+//! The client side of consumer group membership.
 //!
-//! | protocol | the assignment is computed by | read |
-//! |---|---|---|
-//! | classic | the group's leader, one of the members | [`classic`] |
-//! | consumer (KIP-848) | the coordinator | [`consumer_protocol`] |
+//! The members of a consumer group divide the partitions of their subscribed topics among themselves. Each member sends heartbeats
+//! to the group coordinator, which starts a rebalance when members join, leave or time out. In the [`classic`] protocol, all
+//! members rejoin and one of them, the group leader, computes the assignment. In the [`consumer_protocol`] (KIP-848), the
+//! coordinator computes the assignment and each member converges on it independently.
 //!
-//! These files hold the member's state and build its requests. `consumer/{classic,consumer_protocol}` apply the consequences to
-//! the rest of the consumer.
+//! This module holds the member's state and builds its requests. The files `consumer/{classic,consumer_protocol}` apply the
+//! resulting changes to the rest of the consumer.
 //!
 //! Invariant: a consumer has at most one membership request in flight.
 //!
-//! Tests: situations in `tests/machines/golden/client` (`group_*`). Its laws are the checks, under `scenarios/chaos/groups.toml`.
+//! Tests: golden scripts in `tests/machines/golden/client` (`group_*`). The checks verify the invariants when
+//! `scenarios/chaos/groups.toml` runs.
 
 pub(super) mod classic;
 pub(super) mod consumer_protocol;
@@ -28,72 +29,72 @@ use tribunal_model::ids::{BrokerId, Incarnation};
 use tribunal_model::protocol::MemberEpoch;
 use tribunal_model::time::Duration;
 
-/// The coordinator, as far as it is known.
+/// The consumer's view of which broker is its group coordinator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Coordinator {
-    /// Not known: looked up when it is needed.
+    /// The coordinator is unknown and will be looked up when it is needed.
     Unknown,
-    /// FindCoordinator is in flight.
+    /// A FindCoordinator request is in flight.
     Asking,
     Known(BrokerId),
 }
 
-/// A request to the coordinator that is in flight.
+/// An in-flight request to the group coordinator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum GroupRequest {
     Join,
-    /// SyncGroup of this generation.
+    /// A SyncGroup request for the given generation.
     Sync(i32),
-    /// Heartbeat of this member in this generation.
+    /// A Heartbeat request with the given member ID and generation.
     Heartbeat(MemberEpoch),
-    /// ConsumerGroupHeartbeat.
+    /// A ConsumerGroupHeartbeat request.
     ConsumerHeartbeat,
-    /// LeaveGroup, or a heartbeat that leaves the group.
+    /// A LeaveGroup request, or a ConsumerGroupHeartbeat request that leaves the group.
     Leave,
-    /// OffsetFetch for the partitions with these numbers.
+    /// An OffsetFetch request for the partitions with the given local IDs.
     OffsetFetch(Vec<u32>),
-    /// OffsetCommit, by the consumer's own number of it.
+    /// An OffsetCommit request for the given commit.
     Commit(CommitId),
 }
 
-/// The membership, by protocol.
+/// The member state for the group protocol that the consumer uses.
 #[derive(Clone, Debug)]
 pub(super) enum ProtocolMember {
     Classic(ClassicMembership),
     Consumer(ConsumerMember),
 }
 
-/// What a member says of itself in each request.
+/// The identifiers that a member includes in its requests.
 #[derive(Clone, Debug)]
 pub(super) struct GroupIdentity {
-    /// `group.id`.
+    /// The value of `group.id`.
     pub(super) group: GroupId,
-    /// `group.instance.id`.
+    /// The value of `group.instance.id`.
     pub(super) instance: Option<InstanceId>,
-    /// `client.id`.
+    /// The value of `client.id`.
     pub(super) client: Arc<String>,
 }
 
-/// The group of a consumer.
+/// A consumer's group membership and coordinator connection.
 #[derive(Clone, Debug)]
 pub(super) struct JoinedGroup {
     pub(super) identity: GroupIdentity,
     pub(super) coordinator: Coordinator,
-    /// Consecutive failures of FindCoordinator.
+    /// The number of consecutive FindCoordinator failures.
     pub(super) failures: u32,
-    /// The connections to coordinators.
+    /// The consumer's connections to group coordinators.
     pub(super) connections: Connections<GroupRequest>,
-    /// The membership, which is in use only while the consumer is subscribed.
+    /// The member state, which is used only while the consumer is subscribed.
     pub(super) member: ProtocolMember,
-    /// The member as it joined last. Transactions name it also after the membership is lost, so that they are refused (Kafka's
-    /// `groupMetadata`).
+    /// The member ID and epoch from the last successful join (Kafka's `groupMetadata`). Transactions keep using these values after
+    /// the membership is lost, so that the coordinator rejects their offset commits.
     pub(super) joined: Option<MemberEpoch>,
-    /// Consecutive failures of OffsetFetch.
+    /// The number of consecutive OffsetFetch failures.
     pub(super) fetch_failures: u32,
 }
 
 impl JoinedGroup {
-    /// The configured group, if there is one.
+    /// Creates the group state for a consumer. Returns `None` if `group.id` is not set.
     pub(super) fn of(config: &ConsumerConfig, name: &str, backoff: Backoff) -> Option<Self> {
         let identity = GroupIdentity {
             group: config.group_id.clone()?,
@@ -115,7 +116,7 @@ impl JoinedGroup {
         })
     }
 
-    /// The coordinator, if it is known and available.
+    /// Returns the coordinator if it is known and available.
     pub(super) fn reachable(&self) -> Option<BrokerId> {
         match self.coordinator {
             Coordinator::Known(broker) => Some(broker).filter(|broker| self.connections.is_available(*broker)),
@@ -123,7 +124,8 @@ impl JoinedGroup {
         }
     }
 
-    /// The member id with its generation or member epoch, for commits; an empty id and -1 without a membership.
+    /// Returns the member ID and the generation or member epoch to use in commits. Returns an empty ID and -1 if the consumer is
+    /// not a member.
     pub(super) fn member_epoch(&self) -> MemberEpoch {
         match &self.member {
             ProtocolMember::Classic(member) => member.member_epoch(),
@@ -133,15 +135,15 @@ impl JoinedGroup {
     }
 }
 
-/// The member id that a member of the consumer protocol chooses for itself: its name, its incarnation, and a counter.
+/// Generates a member ID for the consumer protocol from the consumer's name, its incarnation and a counter.
 ///
-/// Kafka differs: it uses a random UUID.
+/// Kafka differs: it uses a random UUID as the member ID.
 pub(super) fn own_member_id(name: &str, incarnation: Incarnation) -> MemberId {
     Arc::new(format!("{name}-{}.1", incarnation.0))
 }
 
-/// The timeout of JoinGroup: the rebalance timeout, which the other members have to join, and 5 s for the way (Kafka's
-/// `JOIN_GROUP_TIMEOUT_LAPSE`).
+/// Returns the JoinGroup request timeout. The timeout covers the rebalance timeout, during which the other members can join, plus 5
+/// s for network delay (Kafka's `JOIN_GROUP_TIMEOUT_LAPSE`).
 pub(super) fn join_timeout(config: &ConsumerConfig) -> Duration {
     config.request_timeout.max(config.max_poll_interval.plus(Duration::from_secs(5)))
 }

@@ -1,6 +1,7 @@
-//! The identity of an idempotent producer: requesting its id, and what its sequences mean for the queue of batches.
+//! Manages an idempotent producer's ID and epoch. The sender obtains a producer ID with InitProducerId and holds back batches until
+//! they can be sent in sequence order.
 //!
-//! Source: Kafka's `Sender.runOnce`, `TransactionManager.bumpIdempotentEpochAndResetIdIfNeeded`; KIP-98, KIP-360.
+//! Source: Kafka's `Sender.runOnce` and `TransactionManager.bumpIdempotentEpochAndResetIdIfNeeded`; KIP-98, KIP-360.
 
 use super::super::backoff::Reason;
 use super::super::batch::BatchKey;
@@ -12,18 +13,18 @@ use tribunal_model::context::Context;
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{InitProducerIdRequest, InitProducerIdResponse};
 
-/// The request for a producer id.
+/// The state of the InitProducerId request.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ProducerIdRequest {
     #[default]
     Needed,
     InFlight,
-    /// A broker had no id. Not before the timer [`ClientTimer::ProducerId`].
+    /// The last request failed, and the sender will retry when [`ClientTimer::ProducerId`] fires.
     BackingOff,
 }
 
 impl Sender {
-    /// Whether the first batch of a partition may be sent, as far as its sequences are concerned.
+    /// Returns whether the sequence and transaction state allows the partition's first batch to be sent.
     pub(super) fn may_send(&self, queue: QueueId) -> bool {
         let Some(sequences) = &self.sequences else { return true };
         if self.transactions.as_ref().is_some_and(|transactions| !transactions.manager.may_send(queue)) {
@@ -32,7 +33,7 @@ impl Sender {
         self.accumulator.first(queue).is_none_or(|(key, batch)| sequences.may_send(queue, key, batch))
     }
 
-    /// Begins a new epoch if there is a gap in the sequences, and requests a producer id if there is none.
+    /// Bumps the producer epoch if there is a gap in the sequence numbers, and requests a producer ID if the producer has none.
     pub(super) fn settle_sequences(&mut self, cx: &mut Context<'_>) {
         let Some(sequences) = &mut self.sequences else { return };
         if self.transactions.is_some() {
@@ -62,12 +63,13 @@ impl Sender {
     pub(super) fn apply_identity(&mut self, response: InitProducerIdResponse, cx: &mut Context<'_>) {
         match (response.result, &mut self.sequences) {
             (Ok(identity), Some(sequences)) => {
-                self.id_request = ProducerIdRequest::Needed; // should this id run out of epochs
+                self.id_request = ProducerIdRequest::Needed; // in case this ID runs out of epochs
                 sequences.set_identity(identity, &mut self.accumulator, cx);
                 self.update_all_readiness(cx);
             }
             _ => {
-                // It may write no topic at all (KIP-679). It asks again, but the records that wait are not kept for that.
+                // The producer is not authorized to write to any topic (KIP-679). The sender fails the queued records and keeps
+                // retrying InitProducerId.
                 if let Err(code @ ErrorCode::ClusterAuthorizationFailed) = response.result {
                     self.accumulator.unsent().into_iter().for_each(|key| self.give_up(key, code, RetryRefusal::Exhausted, cx));
                     self.update_all_readiness(cx);
@@ -80,11 +82,11 @@ impl Sender {
     }
 
     pub(super) fn sent_batch(&mut self, queue: QueueId, key: BatchKey) -> SentBatch {
-        let batch = self.accumulator.batch(key).expect("a batch is sent before it is finished");
+        let batch = self.accumulator.batch(key).expect("a batch that is being sent is unfinished");
         SentBatch { queue, key, sequences: batch.producer.map(|producer| (producer, batch.record_count())) }
     }
 
-    /// A batch was stored.
+    /// Records the sequence numbers of a batch that the broker has acknowledged.
     pub(super) fn acknowledge_sequences(&mut self, sent: SentBatch) {
         if let (Some(sequences), Some((producer, records))) = (&mut self.sequences, sent.sequences) {
             let last = producer.base_sequence.plus(records).before();

@@ -1,9 +1,10 @@
-//! The outcome of attempts and sends: acknowledged, retried, split, or given up.
+//! Handles the outcome of each Produce attempt. Depending on the response, the sender acknowledges, retries, splits or fails the
+//! batch.
 //!
-//! Invariant: SendFailed is emitted only if every attempt was rejected before an append. A lost answer, or an error that does not
-//! exclude an append, makes the outcome unknown for good.
+//! Invariant: the sender emits SendFailed only if the broker rejected every attempt before appending the batch. After a lost
+//! response or an error that does not rule out an append, a failed send is always reported as unknown.
 //!
-//! Source: Kafka's `Sender.completeBatch`, `canRetry`, `failBatch`; KIP-91, KAFKA-8350, KIP-951.
+//! Source: Kafka's `Sender.completeBatch`, `canRetry` and `failBatch`; KIP-91, KAFKA-8350, KIP-951.
 
 use super::super::backoff::Reason;
 use super::super::batch::{BatchKey, ProducerBatch};
@@ -43,7 +44,7 @@ impl Sender {
         if is_stale_metadata(code) {
             self.metadata.request_update();
         }
-        // The answer names the new leader, so the retry does not have to wait for new metadata (KIP-951).
+        // If the response identifies the new leader, the retry does not need to wait for a metadata refresh (KIP-951).
         if let Some((partition, leader)) = answer.and_then(|answer| answer.current_leader.map(|leader| (answer.partition, leader)))
         {
             self.metadata.advance_leader(partition, leader);
@@ -51,7 +52,7 @@ impl Sender {
         let acks = self.setup.config.acks;
         let Some(batch) = self.accumulator.batch(key) else { return };
         batch.note_error(code, acks);
-        // The parts of a batch may be small enough. A single record that is too large never will be.
+        // Splitting can help only if the oversized batch contains more than one record.
         if code == ErrorCode::MessageTooLarge && batch.sends.len() > 1 {
             self.split(key, cx);
         } else {
@@ -59,13 +60,13 @@ impl Sender {
         }
     }
 
-    /// Splits a batch that is too large for the topic, and sends the parts at once. This does not count as a retry. Without
-    /// idempotence the parts may change their order: some are stored while others are split again.
+    /// Splits a batch that is too large for the topic and re-enqueues the smaller batches immediately, without using up a retry.
+    /// Without idempotence, splitting can reorder records, because some batches are stored while others are split again.
     fn split(&mut self, key: BatchKey, cx: &mut Context<'_>) {
         let Some(batch) = self.accumulator.remove_to_split(key) else { return };
         let (reserved, queue) = (batch.reserved, batch.queue);
         let limit = self.accumulator.split_limit(&batch, self.setup.variants.batch_split);
-        let parts = batch.split(limit).expect("a batch that this producer built can be read back");
+        let parts = batch.split(limit).expect("the producer can decode its own batch");
         let parts = self.accumulator.reenqueue_split(key, reserved, parts);
         if let Some(sequences) = &mut self.sequences {
             sequences.replace(queue, key, &parts);
@@ -78,7 +79,7 @@ impl Sender {
     pub(super) fn retry_or_give_up(&mut self, key: BatchKey, code: ErrorCode, cx: &mut Context<'_>) {
         let config = &self.setup.config;
         let is_in_time = cx.mono() < key.created.plus(config.delivery_timeout);
-        let batch = self.accumulator.batch(key).expect("the caller has just looked it up");
+        let batch = self.accumulator.batch(key).expect("the caller has checked that the batch exists");
         // The first attempt does not count as a retry.
         let has_retries = batch.attempts <= config.retries;
         let queue = batch.queue;
@@ -92,7 +93,7 @@ impl Sender {
         }
         let wait = self.backoff.after(batch.attempts, Reason::Partition(queue.number()), cx);
         batch.retry_at = Some(cx.mono().plus(wait));
-        // The retry is caused by this answer, not by the send.
+        // Record this response, rather than the original send, as the cause of the retry.
         batch.trail = cx.trail();
         self.accumulator.reenqueue(key);
         if let Some(sequences) = &self.sequences {
@@ -100,16 +101,16 @@ impl Sender {
         }
     }
 
-    /// Gives up the batches that are older than `delivery.timeout.ms`, whether they are queued or in flight.
+    /// Fails all queued and in-flight batches that are older than `delivery.timeout.ms`.
     pub(super) fn expire(&mut self, cx: &mut Context<'_>) {
         while let Some((key, trail)) = self.accumulator.oldest() {
             if cx.mono() < key.created.plus(self.setup.config.delivery_timeout) {
                 break;
             }
             cx.resume(trail);
-            let batch = self.accumulator.batch(key).expect("the oldest batch is there");
+            let batch = self.accumulator.batch(key).expect("the oldest batch exists");
             let queue = batch.queue;
-            // The broker may still append it.
+            // The broker may still append a batch that is in flight.
             if batch.is_in_flight {
                 batch.note_no_response(ErrorCode::RequestTimedOut);
             }
@@ -119,7 +120,7 @@ impl Sender {
         self.update_delivery_timer();
     }
 
-    /// The one place where a send is acknowledged.
+    /// Acknowledges all sends in a batch. Every successful send completes through this method.
     pub(super) fn acknowledge(&mut self, key: BatchKey, base: Option<Offset>, by: Option<BrokerId>, cx: &mut Context<'_>) {
         let Some(batch) = self.finish(key) else { return };
         let acks = self.setup.config.acks;
@@ -131,7 +132,7 @@ impl Sender {
         }
     }
 
-    /// The one place where a send that was queued fails.
+    /// Fails all sends in a batch. Every send that fails after entering the accumulator completes through this method.
     pub(super) fn give_up(&mut self, key: BatchKey, code: ErrorCode, how: RetryRefusal, cx: &mut Context<'_>) {
         let Some(batch) = self.finish(key) else { return };
         let partition = batch.partition;
@@ -157,7 +158,7 @@ impl Sender {
     }
 }
 
-/// Whether an error means that the metadata is stale (Kafka's `InvalidMetadataException`).
+/// Returns whether an error indicates stale metadata (Kafka's `InvalidMetadataException`).
 pub(in crate::client) fn is_stale_metadata(code: ErrorCode) -> bool {
     matches!(
         code,

@@ -1,6 +1,8 @@
-//! Sends the requests of a producer's transactions, one at a time, and follows their answers.
+//! Sends a producer's transactional requests one at a time and handles their responses. The transaction manager decides which
+//! request is due. The sender looks up the responsible coordinator, retries the request after retriable errors, and returns the
+//! result to the application.
 //!
-//! Source: Kafka's `Sender.maybeSendAndPollTransactionalRequest`, and the handlers in `TransactionManager`.
+//! Source: Kafka's `Sender.maybeSendAndPollTransactionalRequest` and the response handlers in `TransactionManager`.
 
 use super::super::batch::BatchKey;
 use super::super::connection::ClientTimer;
@@ -18,14 +20,14 @@ use tribunal_model::protocol::{
     FindCoordinatorResponse, InitProducerIdRequest, Request, Response, TransactionalProducer, TxnOffsetCommitRequest,
 };
 
-/// The transactions of a sender, and its one request about them.
+/// A sender's transaction manager and the state of its single in-flight transactional request.
 #[derive(Clone, Debug)]
 pub(super) struct SenderTransactions {
     pub(super) manager: TransactionManager,
     is_in_flight: bool,
-    /// The call for which the application waits.
+    /// The call that the application is blocked on.
     awaited: Option<TransactionCall>,
-    /// The call that has returned, for the application.
+    /// The completed call and its error, which are kept until the application collects them.
     returned: Option<(TransactionCall, Option<ErrorCode>)>,
 }
 
@@ -36,22 +38,22 @@ impl SenderTransactions {
 }
 
 impl Sender {
-    /// The state of a transactional producer; `None` for any other.
+    /// Returns the producer's transaction state, or `None` if the producer is not transactional.
     pub(in crate::client) fn transaction_state(&self) -> Option<ProducerState> {
         self.transactions.as_ref().map(|transactions| transactions.manager.state())
     }
 
-    /// Whether the application waits for a call.
+    /// Returns whether the application is blocked on a transactional call.
     pub(in crate::client) fn is_call_awaited(&self) -> bool {
         self.transactions.as_ref().is_some_and(|transactions| transactions.awaited.is_some())
     }
 
-    /// The call that has returned since the last look, with its error.
+    /// Takes the result of the most recently completed transactional call, if there is one.
     pub(in crate::client) fn take_returned(&mut self) -> Option<(TransactionCall, Option<ErrorCode>)> {
         self.transactions.as_mut()?.returned.take()
     }
 
-    /// The application calls its producer about a transaction. Returns whether the call was accepted.
+    /// Starts a transactional call for the application. Returns whether the call was accepted.
     pub(in crate::client) fn call(
         &mut self,
         call: TransactionCall,
@@ -61,7 +63,7 @@ impl Sender {
         let Some(transactions) = &mut self.transactions else { return false };
         let id = transactions.manager.id.clone();
         let called = transactions.manager.call(call, offsets);
-        // A send has an event of its own.
+        // Sends are reported by a separate event.
         if call != TransactionCall::Send && !matches!(called, CallResult::Illegal(_)) {
             cx.emit(ClientFact::TransactionCalled { id: id.clone(), call });
         }
@@ -89,7 +91,7 @@ impl Sender {
         true
     }
 
-    /// `max.block.ms` is over: the call returns, and its operation goes on.
+    /// Fails the blocked call after `max.block.ms`. The underlying operation continues in the background.
     pub(super) fn time_out_call(&mut self, cx: &mut Context<'_>) {
         let awaited = self.transactions.as_ref().and_then(|transactions| transactions.awaited);
         self.return_call(awaited, Some(ErrorCode::RequestTimedOut), cx);
@@ -103,14 +105,14 @@ impl Sender {
         cx.emit(ClientFact::TransactionReturned { id: transactions.manager.id.clone(), call, code });
     }
 
-    /// A record for this partition belongs to the open transaction.
+    /// Records that the open transaction contains a record for the given partition.
     pub(super) fn note_in_transaction(&mut self, queue: QueueId) {
         if let Some(transactions) = &mut self.transactions {
             transactions.manager.note_partition(queue);
         }
     }
 
-    /// Drops the batches of an aborted transaction that were never sent.
+    /// Discards the unsent batches of an aborted transaction.
     fn drop_unsent(&mut self, cx: &mut Context<'_>) {
         let unsent: Vec<BatchKey> = self.accumulator.unsent();
         for key in unsent {
@@ -119,15 +121,16 @@ impl Sender {
         self.update_all_readiness(cx);
     }
 
-    /// A record could not be sent: its transaction cannot be committed.
+    /// Records that a send has failed, which prevents the current transaction from committing.
     pub(in crate::client) fn fail_transaction(&mut self, code: ErrorCode, had_sequence: bool, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
         let failed = transactions.manager.note_failed_record(code, had_sequence);
         self.return_call(failed, Some(code), cx);
     }
 
-    /// After a fatal error no record can be stored any more; after another one, none that was not sent yet (`Sender.maybeAbortBatches`,
-    /// `RecordAccumulator.abortUndrainedBatches`). The application learns it at once, not from a time-out.
+    /// Fails the batches that can no longer succeed, so that the application does not have to wait for a timeout. A fatal error
+    /// fails all batches, and an abortable error fails the unsent batches (`Sender.maybeAbortBatches`,
+    /// `RecordAccumulator.abortUndrainedBatches`).
     fn drop_hopeless(&mut self, cx: &mut Context<'_>) {
         let Some((code, is_fatal)) = self.transactions.as_ref().and_then(|known| known.manager.standing_error()) else { return };
         let hopeless = if is_fatal { self.accumulator.unfinished() } else { self.accumulator.unsent() };
@@ -140,7 +143,8 @@ impl Sender {
         self.update_all_readiness(cx);
     }
 
-    /// Sends the next request about the transaction, unless one is in flight. To be called at the end of every turn.
+    /// Sends the next transactional request unless one is already in flight. The sender must call this method at the end of every
+    /// `step` call.
     pub(super) fn settle_transaction(&mut self, cx: &mut Context<'_>) {
         self.drop_hopeless(cx);
         let has_unfinished = self.accumulator.oldest().is_some();
@@ -182,7 +186,7 @@ impl Sender {
     }
 
     fn transaction_request(&self, due: TransactionRequest) -> Request {
-        let manager = &self.transactions.as_ref().expect("only a transactional producer has such requests").manager;
+        let manager = &self.transactions.as_ref().expect("only a transactional producer sends transactional requests").manager;
         let present = self.sequences.as_ref().and_then(Sequences::identity);
         let transaction = TransactionalProducer { id: manager.id.clone(), producer: present.unwrap_or_default() };
         match due {
@@ -227,15 +231,17 @@ impl Sender {
         }
     }
 
-    /// Handles the answer to a request about the transaction.
+    /// Handles the response to a transactional request.
     pub(super) fn apply_transaction(&mut self, from: BrokerId, due: TransactionRequest, response: &Response, cx: &mut Context<'_>) {
         let Some(transactions) = &mut self.transactions else { return };
         transactions.is_in_flight = false;
         let error = response.facts().error;
-        // The state has changed while the request was in flight: an error, or an abort after the application gave it up.
+        // The request may have become obsolete while it was in flight, because of an error or because the application aborted the
+        // transaction.
         let is_wanted = transactions.manager.next_request(false) == Some(due);
         match error {
-            // Without an EndTxn the transaction would stay open at the coordinator, and become a part of the next one.
+            // The coordinator has opened the transaction, so the producer must still send EndTxn. Otherwise the open transaction
+            // would merge into the next transaction.
             None if !is_wanted && matches!(due, TransactionRequest::AddPartitions | TransactionRequest::AddOffsets) => {
                 transactions.manager.note_started();
             }
@@ -246,7 +252,7 @@ impl Sender {
                 self.retry_transaction(cx);
             }
             Some(code) if code.is_retriable() => self.retry_transaction(cx),
-            // Older coordinators answer with this code to a fenced producer.
+            // Older coordinators return INVALID_PRODUCER_EPOCH to a fenced producer.
             Some(ErrorCode::InvalidProducerEpoch) => self.fail_request(ErrorCode::ProducerFenced, cx),
             Some(code) => self.fail_request(code, cx),
         }
@@ -279,7 +285,7 @@ impl Sender {
                 is_done = false;
             }
             (TransactionRequest::CommitOffsets, _) => manager.note_offsets_sent(),
-            (due, response) => unreachable!("{due:?} was answered with API {}", response.api() as u8),
+            (due, response) => unreachable!("{due:?} received a response for API {}", response.api() as u8),
         }
         if is_done {
             let call = manager.complete();
@@ -295,7 +301,7 @@ impl Sender {
         self.update_all_readiness(cx);
     }
 
-    /// The connection was lost on which a request about the transaction was.
+    /// Handles a transactional request that was lost when its connection closed.
     pub(super) fn handle_lost_transaction(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         if let Some(transactions) = &mut self.transactions {
             transactions.is_in_flight = false;
@@ -312,18 +318,19 @@ impl Sender {
     }
 
     fn retry_transaction(&mut self, cx: &mut Context<'_>) {
-        // Each time the same: only requests about records and metadata wait longer and longer (`TransactionManager.retryBackoffMs`).
+        // Transactional requests use a fixed backoff, whereas Produce and Metadata requests back off exponentially
+        // (`TransactionManager.retryBackoffMs`).
         let wait = self.setup.config.retry_backoff;
         self.timers.set(ClientTimer::Transaction, cx.mono().plus(wait), cx.trail());
     }
 
-    /// The application closes its producer and creates another one with the same configuration.
+    /// Simulates closing the producer and creating a new producer with the same configuration.
     pub(in crate::client) fn replace(&mut self, cx: &mut Context<'_>) {
         let unfinished: Vec<BatchKey> = self.accumulator.unfinished();
         for key in unfinished {
             self.give_up(key, ErrorCode::ProducerFenced, RetryRefusal::Exhausted, cx);
         }
-        // Late answers to the old producer do not reach the new one.
+        // Close the connections, so that late responses to the old producer do not reach the new producer.
         let purpose = self.connections.purpose();
         for broker in self.connections.in_use() {
             cx.close(ProcessId::Broker(broker), purpose);

@@ -1,11 +1,10 @@
-//! A consumer of a service. It polls when it is asked, one record at a time, and commits the offsets that the service has stored.
+//! A consumer that belongs to a service. Each poll by the service returns at most one record, and commits use the offsets that the
+//! service has stored.
 //!
-//! While nobody polls, heartbeats and commits go on, and a rebalance waits, as in librdkafka, whose threads send them while the
-//! callbacks wait for a poll.
+//! Between polls, heartbeats and commits continue but a rebalance makes no progress. This behavior matches librdkafka, where
+//! background threads send those requests and callbacks run only during a poll.
 //!
-//! Kafka differs: librdkafka joins its group without a poll.
-//!
-//! Called by: the service.
+//! Kafka differs: librdkafka joins the group without waiting for a poll.
 
 use std::sync::Arc;
 
@@ -24,9 +23,9 @@ use tribunal_model::time::Instant;
 
 #[derive(Clone, Debug)]
 struct AwaitedCommit {
-    /// Its number in the consumer.
+    /// The consumer's ID for the commit.
     commit: CommitId,
-    /// The number of the call.
+    /// The ID of the service's call.
     number: u32,
     offsets: Vec<(NamedPartition, Offset)>,
 }
@@ -35,11 +34,11 @@ struct AwaitedCommit {
 pub(super) struct ServiceConsumer {
     client: u8,
     kafka: KafkaConsumer,
-    /// The poll that is not answered yet.
+    /// The ID of the poll call that is waiting for a reply.
     poll: Option<u32>,
-    /// The commits that the service waits for.
+    /// The synchronous commits that the service is waiting for.
     commits: Vec<AwaitedCommit>,
-    /// The call that closes it, and when it ends at the latest.
+    /// The ID of the pending close call.
     closing: Option<u32>,
 }
 
@@ -93,7 +92,7 @@ impl ServiceConsumer {
 
     fn subscribe(&mut self, mut topics: Vec<String>, cx: &mut Context<'_>) {
         if topics.iter().any(|topic| topic.starts_with('^')) {
-            // Names beside patterns become patterns that match nothing else.
+            // If the subscription contains a pattern, convert each literal topic name to a pattern that matches only that name.
             let escaped = |name: &str| format!("^{}$", name.replace('.', "\\."));
             let parts = topics.iter().map(|topic| if topic.starts_with('^') { topic.clone() } else { escaped(topic) });
             self.kafka.subscribe_to_pattern(parts.collect::<Vec<_>>().join("|"), cx);
@@ -111,7 +110,7 @@ impl ServiceConsumer {
     fn commit(&mut self, number: u32, offsets: Option<Vec<OffsetToCommit>>, cx: &mut Context<'_>) {
         let offsets = offsets.unwrap_or_else(|| self.kafka.stored());
         let named: Vec<_> = offsets.iter().map(|offset| (offset.partition.clone(), offset.offset)).collect();
-        // librdkafka: `_NO_OFFSET`.
+        // librdkafka returns `_NO_OFFSET` if there is nothing to commit.
         let committed = if offsets.is_empty() {
             Err(ErrorCode::OffsetNotAvailable)
         } else {
@@ -141,14 +140,14 @@ impl ServiceConsumer {
         }
     }
 
-    /// The service does something else than polling.
+    /// Ends the current poll and starts the `max.poll.interval.ms` timer.
     fn become_busy(&mut self, cx: &mut Context<'_>) {
         self.poll = None;
         self.kafka.is_application_busy = true;
         self.kafka.start_poll_interval(cx);
     }
 
-    /// Returns whether the consumer is closed.
+    /// Serves the pending poll, commits and requests. Returns whether the consumer has closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         if let Some(number) = self.poll
             && let Some(polled) = self.poll_once(cx)
@@ -167,7 +166,7 @@ impl ServiceConsumer {
         self.leave_if_closing(cx)
     }
 
-    /// What a poll has to tell: a change of the partitions or an error before records.
+    /// Returns the next poll result, giving assignment changes and errors priority over records.
     fn poll_once(&mut self, cx: &mut Context<'_>) -> Option<ClientReply> {
         self.kafka.handle_deferred_response(cx);
         self.kafka.poll_group(cx);
@@ -182,7 +181,7 @@ impl ServiceConsumer {
         self.kafka.poll_records(1, cx).into_iter().next().and_then(record)
     }
 
-    /// Leaves the group once the last commit is answered. Returns whether that is done.
+    /// Leaves the group if the consumer is closing and its last commit has completed. Returns whether the consumer has closed.
     fn leave_if_closing(&mut self, cx: &mut Context<'_>) -> bool {
         let Some(number) = self.closing.filter(|_| !self.kafka.has_unanswered_commits()) else { return false };
         self.kafka.unsubscribe(cx);
@@ -208,7 +207,7 @@ impl ServiceConsumer {
     }
 }
 
-/// The only record of a poll.
+/// Converts the single record returned by a poll into a reply.
 fn record(PolledPartition { topic, poll, bodies, .. }: PolledPartition) -> Option<ClientReply> {
     let (record, body) = (poll.records.first()?, bodies.into_iter().next()?);
     Some(ClientReply::Record(Box::new(ServiceRecord {

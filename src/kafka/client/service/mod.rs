@@ -1,14 +1,13 @@
-//! The clients of a service: a program of the user's that lives in the world, with any number of producers, consumers and admins.
+//! The Kafka clients of a service. A service is a user program that runs inside the simulation and can open any number of
+//! producers, consumers and admin clients.
 //!
-//! The program itself runs in a host. Its calls arrive as commands, and the replies leave as effects; a crash of the process takes the
-//! clients, the program, and the replies of that turn. Each client has connections of its own, so that none waits behind another's
-//! long poll.
+//! The program itself runs in a host outside this state machine. The program's calls arrive as commands, and the replies are
+//! emitted as effects. If the process crashes, the clients, the program and any replies from the current step are lost. Each client
+//! has separate connections, so that no request waits behind another client's long poll.
 //!
-//! Invariant: each call is answered at most once, and in the life in which it was made.
+//! Invariant: each call receives at most one reply, and only in the incarnation that made the call.
 //!
-//! Called by: the world.
-//!
-//! Tests: whole services, with and without faults, in `rdkafka/tests/services`.
+//! Tests: complete services, with and without faults, in `rdkafka/tests/services`.
 
 mod consumer;
 mod producer;
@@ -29,33 +28,34 @@ use tribunal_model::time::{Duration, Instant};
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceSetup {
     pub process: ProcessId,
-    /// Its name in the scenario.
+    /// The service's name in the scenario.
     pub name: String,
-    /// The brokers that its clients may ask first.
+    /// The bootstrap brokers for the service's clients.
     pub bootstrap: Vec<BrokerId>,
-    /// The historical rules in force.
+    /// The variants that select current or historical Kafka behavior.
     pub variants: Variants,
 }
 
-/// The numbers of the sends of one producer: in events a send is known by its process and its number.
+/// The number of send IDs reserved for each of a service's producers. The ID ranges must not overlap, because events identify a
+/// send by its process and send ID.
 pub const SENDS_PER_CLIENT: u32 = 1_000_000;
 
 #[derive(Clone, Debug)]
 enum ServiceClient {
     Producer(Box<ServiceProducer>),
     Consumer(Box<ServiceConsumer>),
-    /// With the calls that are not answered yet, oldest first.
+    /// An admin client and the IDs of its pending calls, oldest first.
     Admin(Box<Admin>, Vec<u32>),
 }
 
-/// The process of a service.
+/// The process that runs a service's clients.
 #[derive(Clone, Debug)]
 pub struct Service {
     setup: Arc<ServiceSetup>,
     clients: Vec<Option<Box<ServiceClient>>>,
 }
 
-/// Answers a call.
+/// Sends the reply to a service's call.
 fn reply(client: u8, number: u32, reply: ClientReply, cx: &mut Context<'_>) {
     cx.hand_over(ServiceReply { client, number, reply });
 }
@@ -102,7 +102,7 @@ impl Service {
     }
 
     fn admin(&self, number: u8, name: String) -> ServiceClient {
-        // librdkafka's `socket.timeout.ms` and `retry.backoff.ms`.
+        // Use librdkafka's defaults for `socket.timeout.ms` and `retry.backoff.ms`.
         let setup = AdminSetup {
             process: self.setup.process,
             name,
@@ -138,7 +138,7 @@ impl Service {
         self.open(number, opened);
     }
 
-    /// Passes an input on to one client, or to all.
+    /// Forwards an input to the client specified by `only`, or to all clients if `only` is `None`.
     fn pass_on(&mut self, input: &Input, only: Option<u8>, cx: &mut Context<'_>) {
         for (number, client) in (0..).zip(&mut self.clients) {
             let Some(client) = client.as_mut().filter(|_| only.is_none_or(|only| only == number)) else { continue };
@@ -150,7 +150,7 @@ impl Service {
         }
     }
 
-    /// Lets every client do what is due, and hands over what it has to say.
+    /// Lets every client perform its pending work and deliver its replies.
     fn make_progress(&mut self, cx: &mut Context<'_>) {
         for (number, client) in (0..).zip(&mut self.clients) {
             let Some(known) = client else { continue };
@@ -159,7 +159,7 @@ impl Service {
                 ServiceClient::Consumer(consumer) => consumer.make_progress(cx),
                 ServiceClient::Admin(admin, calls) => {
                     for (code, responses) in admin.take_answers() {
-                        // An admin carries out one command after the other.
+                        // An admin client runs commands sequentially, so the result belongs to the oldest call.
                         reply(number, calls.remove(0), ClientReply::Answered(code, responses), cx);
                     }
                     false
@@ -184,7 +184,7 @@ impl Machine for Service {
             Input::Heartbeat(_) => unreachable!("a client has no disk"),
             Input::Command(Command::Service(call)) => self.handle_call(*call, cx),
             Input::Command(Command::ShutDown) => return cx.exit(),
-            Input::Command(command) => unreachable!("the scenario reader gives services no such command as {command:?}"),
+            Input::Command(command) => unreachable!("scenario validation never sends {command:?} to a service"),
         }
         self.make_progress(cx);
     }

@@ -1,6 +1,5 @@
-//! A producer of a service: each send is answered when it has ended, each call about a transaction when it returns.
-//!
-//! Called by: the service.
+//! A producer that belongs to a service. The service receives a reply when each send completes and when each transactional call
+//! returns.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -20,11 +19,11 @@ pub(super) struct ServiceProducer {
     client: u8,
     producer: Producer,
     sends: u32,
-    /// The sends that have not ended, with the numbers of their calls and their CreateTimes.
+    /// The pending sends, each with its call ID and CreateTime timestamp.
     unfinished: SortedMap<SendId, (u32, Timestamp)>,
-    /// Calls that wait until no send is left.
+    /// The flush calls that are waiting for all sends to complete.
     flushes: Vec<u32>,
-    /// The call about a transaction that has not returned.
+    /// The ID of the pending transactional call.
     transaction: Option<u32>,
     is_closed: bool,
 }
@@ -46,7 +45,7 @@ impl ServiceProducer {
         match call {
             ClientCall::Send { topic, record } => {
                 let timestamp = record.timestamp.unwrap_or(cx.wall());
-                // Outside of a transaction, or after an error in it, a record is refused at once.
+                // A transactional producer immediately rejects a record if no transaction is open or the transaction has failed.
                 if self.producer.is_transactional() && !self.producer.sender.call(TransactionCall::Send, None, cx) {
                     let code =
                         self.producer.sender.take_returned().and_then(|(_, code)| code).unwrap_or(ErrorCode::InvalidTxnState);
@@ -74,7 +73,7 @@ impl ServiceProducer {
         }
     }
 
-    /// Returns whether the producer is closed.
+    /// Sends pending records and replies to completed calls. Returns whether the producer has closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         self.producer.is_flushing = !self.flushes.is_empty();
         self.producer.make_progress(cx);
