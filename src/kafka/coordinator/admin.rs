@@ -1,6 +1,5 @@
-//! Handles the requests of operators: DescribeGroups, ConsumerGroupDescribe, ListGroups, DeleteGroups.
-//!
-//! Called by: `requests`.
+//! Handles the admin requests for groups: DescribeGroups, ConsumerGroupDescribe, ListGroups and DeleteGroups. The describe and list
+//! requests read the coordinator's in-memory state. DeleteGroups writes tombstones for an empty group and its offsets.
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
@@ -53,7 +52,8 @@ impl TryHandler<ListGroupsRequest> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        // While a partition is loading the list would be incomplete, and a missing group would look deleted.
+        // Return an error while any partition is loading, because groups missing from an incomplete list would appear to be
+        // deleted.
         let is_loading = self.runtime.shards.values().any(|shard| shard.loading.is_some());
         let mut groups: Vec<_> =
             self.runtime.shards.values().filter(|_| !is_loading).flat_map(|shard| shard.list_groups()).collect();
@@ -65,7 +65,7 @@ impl TryHandler<ListGroupsRequest> for GroupCoordinator {
 }
 
 impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
-    /// Replies when all tombstones are committed, in whichever partitions they are.
+    /// Deletes the groups and responds once the tombstones are committed in all affected partitions.
     fn try_handle(
         &mut self,
         request: &DeleteGroupsRequest,
@@ -91,7 +91,8 @@ impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Errors: GROUP_ID_NOT_FOUND, also for a group of the other protocol (as in Kafka); those of `shard_of`.
+    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist or, as in Kafka, if
+    /// it uses the other protocol. Errors from `shard_of` are propagated.
     fn describe(&mut self, id: &GroupId, kind: GroupKind, ctx: &CoordinatorContext<'_, '_>) -> Result<DescribedGroup, ErrorCode> {
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);
@@ -110,9 +111,10 @@ impl GroupCoordinator {
         })
     }
 
-    /// Writes the tombstones of a group and of its offsets. Returns their partition, and the offset below which they are.
+    /// Writes tombstones for a group and its offsets. Returns the `__consumer_offsets` partition and the offset after the last
+    /// tombstone.
     ///
-    /// Errors: NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, those of `shard_of` and `append`.
+    /// Fails with NON_EMPTY_GROUP, GROUP_ID_NOT_FOUND, or an error from `shard_of` or `append`.
     fn delete_group(&mut self, id: &GroupId, ctx: &mut CoordinatorContext<'_, '_>) -> Result<(TopicPartition, Offset), ErrorCode> {
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);
@@ -127,7 +129,7 @@ impl GroupCoordinator {
             group => records.extend(Group::tombstones(id, group)),
         }
         let end = self.append(shard_id, &records, ctx)?;
-        // Removed at once, not at the commit: a member that joins now must not find a group that is being deleted.
+        // Remove the group before the tombstones are committed, so that a new member cannot join a group that is being deleted.
         if let Some(group) = self.shard_mut(shard_id).groups.remove(id) {
             self.cancel_timers(id, &group);
         }
@@ -137,7 +139,8 @@ impl GroupCoordinator {
     }
 }
 
-/// Assignor, topics and assignment are known only while the group is stable: in a rebalance they are being decided.
+/// Describes a classic group. The assignor, topics and assignments are included only while the group is stable, because a rebalance
+/// may change them.
 fn describe_classic(group: &ClassicGroup) -> DescribedGroup {
     let is_stable = group.state() == GroupState::Stable;
     let protocol = group.protocol().filter(|_| is_stable).unwrap_or_default();

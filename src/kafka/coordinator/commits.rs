@@ -1,8 +1,10 @@
-//! Handles OffsetCommit, OffsetFetch and OffsetDelete.
+//! Handles OffsetCommit, OffsetFetch and OffsetDelete requests. For a commit, the coordinator checks that the sender is a current
+//! group member or a standalone consumer. The coordinator then appends the offsets to `__consumer_offsets` and responds once the
+//! records are replicated.
 //!
-//! Invariant: an offset takes effect, and is returned by a fetch, only once its record in `__consumer_offsets` is committed.
+//! Invariant: an offset takes effect and becomes visible to OffsetFetch only after its record in `__consumer_offsets` is committed.
 //!
-//! Called by: `requests`. Source: Kafka's `OffsetMetadataManager`; KIP-211, KIP-447, KIP-496.
+//! Source: Kafka's `OffsetMetadataManager`; KIP-211, KIP-447, KIP-496.
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
@@ -49,8 +51,8 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
         let shard = self.shard_mut(shard_id);
-        // Only the consumer protocol checks who fetches: a member with an outdated epoch would begin to read partitions that may
-        // have another owner by now (KIP-848).
+        // Only the consumer protocol validates the sender of an OffsetFetch request. A member with a stale epoch could otherwise
+        // start consuming partitions that now have a new owner (KIP-848).
         if let Some(Group::Consumer(group)) = shard.groups.get(&request.group) {
             group.check_fetch(request.member.as_ref())?;
         }
@@ -61,8 +63,8 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
             None => offsets.iter().map(|(partition, _)| offsets.fetch(partition)).collect(),
         };
         if request.require_stable && ctx.variants.txn_offset_fencing.is_on() && !shard.pending_offsets.is_empty() {
-            // The transaction of the former owner may still commit a later offset. Whoever began to read now would process the same
-            // records again.
+            // The previous owner's transaction may still commit a later offset, so a consumer that started now could process the
+            // same records again.
             for fetched in &mut partitions {
                 if is_pending(&shard.pending_offsets, &request.group, &fetched.partition) {
                     fetched.error = Some(ErrorCode::UnstableOffsetCommit);
@@ -75,10 +77,11 @@ impl TryHandler<OffsetFetchRequest> for GroupCoordinator {
 }
 
 impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
-    /// Deletes offsets for an operator (KIP-496). Offsets of topics that no member subscribes to may be deleted while the group is
-    /// active. A partition without an offset is not an error.
+    /// Deletes committed offsets on behalf of an operator (KIP-496). While the group is active, offsets can be deleted only for
+    /// topics that no member subscribes to. Deleting an offset that does not exist is not an error.
     ///
-    /// Errors: GROUP_ID_NOT_FOUND; for a partition GROUP_SUBSCRIBED_TO_TOPIC, UNKNOWN_TOPIC_OR_PARTITION.
+    /// The request fails with GROUP_ID_NOT_FOUND if the group does not exist. An individual partition can fail with
+    /// GROUP_SUBSCRIBED_TO_TOPIC or UNKNOWN_TOPIC_OR_PARTITION.
     fn try_handle(
         &mut self,
         request: &OffsetDeleteRequest,
@@ -96,7 +99,8 @@ impl TryHandler<OffsetDeleteRequest> for GroupCoordinator {
         for named in &request.partitions {
             let error = match ctx.topics.topic(&named.topic) {
                 Some((_, partitions)) if named.partition.0 < partitions => {
-                    // Without its offset a member would begin at `auto.offset.reset` after the next rebalance.
+                    // Deleting the offset of a subscribed topic would make a member fall back to `auto.offset.reset` after the next
+                    // rebalance.
                     is_subscribed(&named.topic).then_some(ErrorCode::GroupSubscribedToTopic)
                 }
                 Some(_) | None => Some(ErrorCode::UnknownTopicOrPartition),
@@ -133,7 +137,8 @@ impl GroupCoordinator {
         self.check_committer(shard_id, request, ctx)?;
         let (mut records, mut facts, mut results) = (Vec::new(), Vec::new(), Vec::new());
         for item in &request.partitions {
-            // Each partition is checked by itself: one that is refused does not keep the others from being committed.
+            // Each partition is validated separately, so a rejected partition does not prevent the other offsets from being
+            // committed.
             let checked = check_offset_to_commit(item, ctx);
             if let Ok(partition) = checked {
                 let record = record_of(&request.group, item, ctx.wall());
@@ -148,16 +153,17 @@ impl GroupCoordinator {
             return Ok(());
         }
         let end = self.append(shard_id, &records, ctx)?;
-        // Answered when it is replicated: otherwise a new coordinator could return an older offset than the one acknowledged.
+        // Respond only after the records are replicated. Otherwise a new coordinator could return an offset older than the
+        // acknowledged offset.
         let reply = Some(PendingReply { reply_to, response, request: request.clone().into() });
         self.park(shard_id, end, OnCommit::Offsets { records, facts, reply }, ctx);
         Ok(())
     }
 
-    /// Whether the sender may commit offsets for the group.
+    /// Checks whether the sender may commit offsets for the group.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION, STALE_MEMBER_EPOCH, FENCED_INSTANCE_ID, REBALANCE_IN_PROGRESS;
-    /// GROUP_ID_NOT_FOUND if the sender claims to be a member and the group does not exist.
+    /// Returns UNKNOWN_MEMBER_ID, ILLEGAL_GENERATION, STALE_MEMBER_EPOCH, FENCED_INSTANCE_ID or REBALANCE_IN_PROGRESS if the group
+    /// rejects the sender. Returns GROUP_ID_NOT_FOUND if the sender claims to be a member of a group that does not exist.
     pub(super) fn check_committer(
         &mut self,
         shard_id: TopicPartition,
@@ -166,13 +172,14 @@ impl GroupCoordinator {
     ) -> Result<(), ErrorCode> {
         let (rules, topics) = (ctx.classic_rules(), ctx.topics);
         match self.shard_mut(shard_id).groups.get(&request.group) {
-            // A consumer that assigns partitions to itself only stores offsets: it has no generation, and needs no group.
+            // A consumer with manually assigned partitions has no generation, so it can store offsets even if the group does not
+            // exist.
             None if request.epoch < 0 => Ok(()),
             None => Err(ErrorCode::GroupIdNotFound),
             Some(Group::Classic(group)) => {
                 group.check_commit(&request.member, request.instance.as_ref(), request.epoch, rules)?;
-                // A commit counts as a heartbeat; not so while the member waits in JoinGroup or SyncGroup, where other time
-                // limits apply.
+                // A commit counts as a heartbeat, except while the member is waiting for a JoinGroup or SyncGroup response, when
+                // other timeouts apply.
                 if let Some(member) = group
                     .members()
                     .get(&request.member)
@@ -184,7 +191,8 @@ impl GroupCoordinator {
                 }
                 Ok(())
             }
-            // The member epoch is the fence: a member that lost a partition must not set back the new owner's offset (KIP-848).
+            // The member epoch acts as a fencing token, so that a member that has lost a partition cannot overwrite the new owner's
+            // offset (KIP-848).
             Some(Group::Consumer(group)) if rules.variants.commit_fencing.is_on() => {
                 let named = request.partitions.iter().map(|item| &item.partition);
                 let partitions = named.filter_map(|named| topics.partition(&named.topic, named.partition));
@@ -195,7 +203,8 @@ impl GroupCoordinator {
     }
 }
 
-/// The record of a committed offset. A commit without one takes the present one away, so that a consumer finds none, as in Kafka.
+/// Builds the record for an offset commit. As in Kafka, committing `NO_OFFSET` removes the current offset, so that consumers find
+/// no committed offset.
 pub(super) fn record_of(group: &GroupId, item: &OffsetToCommit, committed_at: Timestamp) -> GroupRecord {
     let stored = (item.offset != OffsetToCommit::NO_OFFSET).then(|| StoredOffset {
         offset: item.offset,
@@ -206,7 +215,7 @@ pub(super) fn record_of(group: &GroupId, item: &OffsetToCommit, committed_at: Ti
     GroupRecord::Offset(group.clone(), item.partition.clone(), stored)
 }
 
-/// What the trace reports of such a record; `by`: the member, its epoch, and the step of its request.
+/// Builds the event that reports an offset record. `by` contains the committing member, its epoch and the step of its request.
 pub(super) fn fact_of(record: &GroupRecord, partition: TopicPartition, by: (MemberId, i32, Step)) -> GroupFact {
     let (group, (member, epoch, decided)) = (record.group().clone(), by);
     match record {
@@ -217,7 +226,8 @@ pub(super) fn fact_of(record: &GroupRecord, partition: TopicPartition, by: (Memb
     }
 }
 
-/// Errors: UNKNOWN_TOPIC_OR_PARTITION, OFFSET_METADATA_TOO_LARGE.
+/// Validates one partition of a commit. Returns UNKNOWN_TOPIC_OR_PARTITION or OFFSET_METADATA_TOO_LARGE if the offset cannot be
+/// committed.
 pub(super) fn check_offset_to_commit(item: &OffsetToCommit, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
     let NamedPartition { topic, partition } = &item.partition;
     let exists = ctx.topics.topic(topic).is_some_and(|(_, partitions)| partition.0 < partitions);

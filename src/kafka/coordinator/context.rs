@@ -1,6 +1,5 @@
-//! What a coordinator can use while it handles one input, and the append that both coordinators share.
-//!
-//! Called by: `broker/coordination`, which builds it; everything in this folder that decides, writes or answers.
+//! The broker state that a coordinator can access while it handles one input. The group coordinator and the transaction coordinator
+//! both append their records through this context.
 
 use std::ops::{Deref, DerefMut};
 
@@ -20,49 +19,51 @@ use tribunal_model::event::{Acks, GroupId};
 use tribunal_model::ids::{BrokerId, Offset, TopicId, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 
-/// The broker's replicas and metadata; and, by [`Deref`], the [`Context`] of the current turn.
+/// Gives a coordinator access to the broker's replicas and metadata. The [`Deref`] implementation exposes the [`Context`] of the
+/// current step.
 pub struct CoordinatorContext<'a, 'c> {
-    /// The broker's replicas, those of `__consumer_offsets` among them.
+    /// The broker's replicas, including the replicas of `__consumer_offsets`.
     pub partitions: &'a mut Partitions,
     /// The registered brokers.
     pub members: &'a Membership,
     pub topics: &'a TopicsView,
     pub config: &'a BrokerConfig,
-    /// Which historical versions of Kafka's rules apply.
+    /// The variants that select current or historical Kafka behavior.
     pub variants: Variants,
-    /// `__consumer_offsets` and its number of partitions; `None` until the topic exists.
+    /// The topic ID and partition count of `__consumer_offsets`, or `None` until the topic exists.
     pub offsets_topic: Option<(TopicId, u32)>,
-    /// `__transaction_state` and its number of partitions; `None` until the topic exists.
+    /// The topic ID and partition count of `__transaction_state`, or `None` until the topic exists.
     pub transactions_topic: Option<(TopicId, u32)>,
-    /// The leaders of all partitions, to which the markers of transactions are sent.
+    /// The cluster metadata, which identifies the partition leaders that receive transaction markers.
     pub image: &'a MetadataImage,
-    /// The producer ids that this broker may give.
+    /// The producer IDs that this broker may hand out.
     pub producer_ids: &'a mut ProducerIds,
     pub cx: &'a mut Context<'c>,
-    /// What the coordinator appended: the broker completes the fetches that wait for it.
+    /// The batches that the coordinator has appended, which the broker uses to complete delayed fetches.
     pub appended: Vec<(TopicPartition, Appended)>,
-    /// The markers that a coordinator wants sent, each with the leader of its partitions.
+    /// The transaction markers that the broker must send, each paired with the leader of its partitions.
     pub markers: Vec<(BrokerId, MarkerToSend)>,
 }
 
 impl<'a> CoordinatorContext<'a, '_> {
-    /// The inputs of a decision about a classic group.
+    /// Returns the configuration and time that a classic group needs to handle a request.
     pub(super) fn classic_rules(&self) -> ClassicRules<'a> {
         ClassicRules { config: self.config, variants: self.variants, wall: self.cx.wall() }
     }
 
-    /// The inputs of a decision about a group of the consumer protocol.
+    /// Returns the metadata, configuration and time that a consumer-protocol group needs to handle a request.
     pub(super) fn environment(&self, group: &GroupId) -> Environment<'a> {
         let own = ConfigResource::Group(group.clone());
         let timings = GroupTimings::new(self.config, self.image.config_of(&own));
         Environment { topics: self.topics, config: self.config, timings, now: self.cx.mono() }
     }
 
-    /// Appends a coordinator's batch, with acks=all. Returns the offset after it.
+    /// Appends a coordinator's batch with `acks=all` and returns the offset after the batch.
     ///
-    /// Errors: NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE, UNKNOWN_SERVER_ERROR; then nothing is written.
+    /// If the append fails, nothing is written, and the error is translated to a coordinator error such as NOT_COORDINATOR,
+    /// COORDINATOR_NOT_AVAILABLE or UNKNOWN_SERVER_ERROR.
     pub(super) fn append(&mut self, to: TopicPartition, batch: &Bytes) -> Result<Offset, ErrorCode> {
-        // With acks=all nothing is written while the ISR is smaller than `min.insync.replicas`.
+        // With `acks=all`, the append is rejected while the ISR is smaller than `min.insync.replicas`.
         let replica = self.partitions.get_mut(to).ok_or(ErrorCode::NotCoordinator)?;
         let appended = replica.append(batch, Acks::All, self.members, self.cx).map_err(coordinator_error)?;
         self.appended.push((to, appended));
@@ -70,13 +71,13 @@ impl<'a> CoordinatorContext<'a, '_> {
     }
 }
 
-/// Translates the error of an append into one that a client of a coordinator knows how to handle: look for the coordinator again,
-/// retry, or give up. Source: Kafka's `appendGroupMetadataErrorToResponseError`.
+/// Translates an append error into a coordinator error, which makes the client rediscover the coordinator, retry or fail (Kafka's
+/// `appendGroupMetadataErrorToResponseError`).
 fn coordinator_error(code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError | ErrorCode::FencedLeaderEpoch => ErrorCode::NotCoordinator,
         ErrorCode::MessageTooLarge | ErrorCode::InvalidRecord => ErrorCode::UnknownServerError,
-        // A transaction's offsets from a producer that was fenced meanwhile.
+        // These errors occur when a producer was fenced before its transactional offsets were appended.
         ErrorCode::InvalidProducerEpoch | ErrorCode::InvalidTxnState => code,
         _ => ErrorCode::CoordinatorNotAvailable,
     }

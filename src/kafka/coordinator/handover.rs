@@ -1,6 +1,5 @@
-//! Converts a group between the classic and the consumer protocol (KIP-848): [`ClassicHandover`] is the form in between.
-//!
-//! Called by: `requests`.
+//! Converts a group between the classic protocol and the consumer protocol (KIP-848), using [`ClassicHandover`] as the intermediate
+//! form.
 
 use std::sync::Arc;
 
@@ -14,7 +13,7 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::NamedPartition;
 
 impl GroupCoordinator {
-    /// Puts a classic group in the place of the group of the consumer protocol that it was converted from.
+    /// Installs the classic group that replaces a downgraded consumer-protocol group.
     pub(super) fn install_classic_group(
         &mut self,
         shard_id: TopicPartition,
@@ -35,7 +34,7 @@ impl GroupCoordinator {
     }
 }
 
-/// What a classic group hands over when it is upgraded to the consumer protocol.
+/// Takes a snapshot of a classic group for an upgrade to the consumer protocol.
 pub(super) fn handover_of(group: &ClassicGroup, ctx: &CoordinatorContext<'_, '_>) -> ClassicHandover {
     let partition = |named: &NamedPartition| ctx.topics.partition(&named.topic, named.partition);
     let member = |(id, member): (&MemberId, &ClassicMember)| HandoverMember {
@@ -55,7 +54,7 @@ pub(super) fn handover_of(group: &ClassicGroup, ctx: &CoordinatorContext<'_, '_>
     }
 }
 
-/// The classic group that a group of the consumer protocol is downgraded to.
+/// Builds the classic group that results from downgrading a consumer-protocol group.
 pub(super) fn classic_group_from(id: &GroupId, handover: &ClassicHandover, ctx: &CoordinatorContext<'_, '_>) -> ClassicGroup {
     let member = |from: &HandoverMember| GroupMetadataMember {
         member: from.member.clone(),
@@ -69,7 +68,7 @@ pub(super) fn classic_group_from(id: &GroupId, handover: &ClassicHandover, ctx: 
     let value = GroupMetadataValue {
         generation: handover.generation,
         protocol: Some(handover.protocol.clone()),
-        // Any member may lead: its role begins in the next rebalance.
+        // Any member can be the group leader, because the role only matters in the next rebalance.
         leader: handover.members.first().map(|member| member.member.clone()),
         changed_at: ctx.wall(),
         members: handover.members.iter().map(member).collect(),

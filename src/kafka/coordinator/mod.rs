@@ -1,27 +1,33 @@
-//! The group coordinator: the members of consumer groups, their partitions, and their committed offsets.
+//! The group coordinator, which manages consumer group membership, partition assignments and committed offsets.
 //!
-//! | to understand | read |
+//! Each group ID hashes to one partition of the internal topic `__consumer_offsets`, and the leader of that partition coordinates
+//! the group. The coordinator keeps its groups in memory and appends their durable changes to the partition. A response that
+//! depends on such a change is held back until the record is replicated. When leadership moves, the new leader rebuilds the groups
+//! by replaying the log, and clients locate the new coordinator with FindCoordinator.
+//!
+//! The [`transaction`] module contains the transaction coordinator, which uses the same runtime with the topic
+//! `__transaction_state`.
+//!
+//! Invariant: each group is stored in exactly one partition of `__consumer_offsets` and is coordinated by that partition's leader.
+//!
+//! Source: Kafka's `GroupCoordinatorService`; KIP-848.
+//!
+//! This module does not model share groups, streams groups or quotas.
+//!
+//! | Topic | File |
 //! |---|---|
-//! | what it has access to | [`context`] |
-//! | how any coordinator loads, writes and hands over a partition | [`runtime`] |
-//! | when a request about a group is answered | `writes` |
-//! | each request | `requests`, `commits`, `admin` |
-//! | the classic protocol | [`group::classic`] |
-//! | the consumer protocol (KIP-848) | [`group::consumer`], [`assignor`] |
-//! | offsets that are committed with a transaction | `transactional` |
-//! | how a group changes its protocol | `handover`, [`group::consumer`] |
-//! | what is stored, and loaded after a fail-over | [`records`], `shard` |
-//! | timeouts and the expiry of offsets | `timers`, [`offsets`] |
+//! | The broker state that a coordinator can access | [`context`] |
+//! | Loading, writing and unloading a coordinator partition | [`runtime`] |
+//! | Responding after a write is committed | `writes` |
+//! | Request handlers | `requests`, `commits`, `admin` |
+//! | The classic group protocol | [`group::classic`] |
+//! | The consumer group protocol (KIP-848) | [`group::consumer`], [`assignor`] |
+//! | Transactional offset commits | `transactional` |
+//! | Migrating a group between protocols | `handover`, [`group::consumer`] |
+//! | Stored records and their replay after a failover | [`records`], `shard` |
+//! | Timeouts and offset expiry | `timers`, [`offsets`] |
 //!
-//! Invariant: a group is stored in one partition of `__consumer_offsets`, and coordinated by the leader of that partition.
-//!
-//! Called by: `broker/groups`. Source: KIP-848; Kafka's `GroupCoordinatorService`.
-//!
-//! Transactions have a coordinator of their own: [`transaction`].
-//!
-//! Not modelled: share groups, streams groups, quotas.
-//!
-//! Tests: situations in `tests/machines/golden/groups`, `tests/machines/golden/consumer_group`; laws in
+//! Tests: golden scripts in `tests/machines/golden/groups` and `tests/machines/golden/consumer_group`; property tests in
 //! `tests/machines/properties/groups.rs`.
 
 mod admin;
@@ -45,11 +51,11 @@ mod writes;
 use runtime::Runtime;
 use shard::CoordinatorShard;
 
-/// The groups that one broker coordinates.
+/// The group coordinator of one broker.
 #[derive(Clone, Debug, Default)]
 pub struct GroupCoordinator {
     /// The partitions of `__consumer_offsets` that this broker leads.
     runtime: Runtime<CoordinatorShard>,
-    /// Part of the member ids that this coordinator gives out.
+    /// A counter used to generate unique member IDs.
     next_member: u32,
 }

@@ -1,8 +1,9 @@
-//! The committed offsets of a group: for each partition the offset of the next record to read.
+//! A group's committed offsets and the rules for expiring them. A committed offset is the offset of the next record that the group
+//! will read from a partition.
 //!
-//! Invariant: the offsets are those in the log; [`GroupOffsets::apply`] is the only place that changes them.
+//! Invariant: the in-memory offsets match the log, because only [`GroupOffsets::apply`] changes them.
 //!
-//! Source: Kafka's `OffsetMetadataManager`; KIP-211 (expiry). Called by: `runtime`.
+//! Source: Kafka's `OffsetMetadataManager`; KIP-211 (offset expiry).
 
 use tribunal_model::sorted::SortedMap;
 
@@ -16,20 +17,20 @@ use tribunal_model::time::{Duration, Timestamp};
 pub struct StoredOffset {
     /// The offset of the next record to read.
     pub offset: Offset,
-    /// The leader epoch of the last record that was read: it reveals that the log was truncated since (KIP-320).
+    /// The leader epoch of the last consumed record, which lets a consumer detect log truncation (KIP-320).
     pub leader_epoch: Option<LeaderEpoch>,
-    /// A note of the application.
+    /// The metadata string that the application committed with the offset.
     pub metadata: String,
-    /// When it was committed, by the coordinator's wall clock.
+    /// The time of the commit according to the coordinator's wall clock.
     pub committed_at: Timestamp,
 }
 
-/// The time from which a group's offsets age (KIP-211). Source: Kafka's `OffsetExpirationCondition`.
+/// The starting point of the retention period for a group's offsets (KIP-211), based on Kafka's `OffsetExpirationCondition`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ExpirationBase {
-    /// All offsets age from the time when the group became empty.
+    /// The retention period of all offsets starts at the given time, when the group became empty.
     Since(Timestamp),
-    /// Each offset ages from its own commit.
+    /// The retention period of each offset starts when that offset is committed.
     SinceCommit,
     /// The offsets do not expire.
     Never,
@@ -42,7 +43,7 @@ pub struct GroupOffsets {
 }
 
 impl GroupOffsets {
-    /// Applies a record; `None` is a tombstone.
+    /// Applies an offset record, where a value of `None` is a tombstone.
     pub fn apply(&mut self, partition: &NamedPartition, value: Option<&StoredOffset>) {
         match value {
             Some(offset) => {
@@ -69,12 +70,12 @@ impl GroupOffsets {
         self.stored.len()
     }
 
-    /// All offsets in the order of the partitions.
+    /// Returns all committed offsets, sorted by partition.
     pub fn iter(&self) -> impl Iterator<Item = (&NamedPartition, &StoredOffset)> {
         self.stored.iter()
     }
 
-    /// The answer to OffsetFetch for one partition. A partition without an offset is not an error.
+    /// Builds the OffsetFetch result for one partition. A missing offset is not an error.
     #[must_use]
     pub fn fetch(&self, partition: &NamedPartition) -> FetchedOffset {
         let stored = self.stored.get(partition);
@@ -87,11 +88,12 @@ impl GroupOffsets {
         }
     }
 
-    /// The offsets that are at least `retention` old.
+    /// Returns the offsets whose retention period has elapsed.
     ///
-    /// Since KIP-211 a group keeps the offsets of topics that its members subscribe to, and the others age from `expiration_base`.
-    /// So an offset that is committed for a group which has long been empty (by a reset, for example) may expire at the next
-    /// check, as in Kafka. Before KIP-211 each offset aged from its commit, whether the group was active or not.
+    /// Since KIP-211, offsets for subscribed topics never expire, and the retention period of other offsets starts at
+    /// `expiration_base`. As in Kafka, an offset that is committed to a long-empty group, for example by an offset reset, can
+    /// therefore expire at the next check. Before KIP-211, the retention period started at each commit, even if the group was
+    /// active.
     pub fn expired(
         &self,
         rule: OffsetExpiry,

@@ -1,8 +1,6 @@
-//! The producer ids that a broker may give. It gets them from the controller in blocks (KIP-730).
+//! A broker's pool of unused producer IDs, which the controller allocates in blocks (KIP-730).
 //!
-//! Invariant: an id is given once. A block that was not used up when the broker stops is lost.
-//!
-//! Called by: `broker/producer_ids`, which asks the controller; the transaction coordinator.
+//! Invariant: each producer ID is issued at most once. When a broker stops, the unused IDs in its block are discarded.
 
 use std::ops::Range;
 
@@ -15,7 +13,8 @@ pub struct ProducerIds {
 }
 
 impl ProducerIds {
-    /// Gives an id. Errors: COORDINATOR_LOAD_IN_PROGRESS if there is none now, after which the producer asks again.
+    /// Returns the next unused producer ID. If the block is exhausted, returns COORDINATOR_LOAD_IN_PROGRESS so that the producer
+    /// retries.
     pub fn take(&mut self) -> Result<ProducerId, ErrorCode> {
         self.free.next().map(ProducerId).ok_or(ErrorCode::CoordinatorLoadInProgress)
     }
@@ -25,7 +24,7 @@ impl ProducerIds {
         self.free.is_empty()
     }
 
-    /// A new block.
+    /// Replaces the pool with a new block of `count` IDs starting at `first`.
     pub fn refill(&mut self, first: ProducerId, count: u32) {
         self.free = first.0..first.0 + u64::from(count);
     }

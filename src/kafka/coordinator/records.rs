@@ -1,13 +1,13 @@
-//! The records of `__consumer_offsets`, of the same kinds as Kafka's. The topic is compacted: the newest record of a key is the
-//! present state, and a record without a value (a tombstone) deletes it.
+//! The records of `__consumer_offsets`, which have the same types as in Kafka. The topic is compacted, so the latest record for a
+//! key holds the current state, and a record without a value (a tombstone) deletes that state.
 //!
-//! Invariant: [`GroupRecord::decode`] returns what [`GroupRecord::encode`] was given, rejects everything else with a [`StorageError`],
-//! and never panics.
+//! Invariant: [`GroupRecord::decode`] is the inverse of [`GroupRecord::encode`]. Decoding returns a [`StorageError`] for any other
+//! input and never panics.
 //!
-//! Kafka differs: it encodes records as generated messages, and subscriptions as opaque bytes in them; here both have a compact
-//! format of their own (for keys see [`GroupKey`], for subscriptions `protocol/group`).
+//! Kafka differs: it encodes records as generated protocol messages and embeds subscriptions as opaque bytes. The simulator uses a
+//! custom compact format for both (see [`GroupKey`] for keys and `protocol/group` for subscriptions).
 //!
-//! Called by: `runtime` (both ways), the command `dump`. Source: Kafka's `GroupCoordinatorRecordHelpers`, KIP-848.
+//! Source: Kafka's `GroupCoordinatorRecordHelpers`; KIP-848.
 
 use std::sync::Arc;
 
@@ -21,14 +21,14 @@ use tribunal_model::event::canonical::{Field, record_fields, tagged_enum};
 use tribunal_model::event::{GroupId, GroupKey};
 use tribunal_model::protocol::NamedPartition;
 
-/// A record; `None` as the value is a tombstone.
+/// A record in `__consumer_offsets`. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupRecord {
     /// A committed offset (`OffsetCommit`).
     Offset(GroupId, NamedPartition, Option<StoredOffset>),
-    /// A classic group with its members (`GroupMetadata`).
+    /// A classic group and its members (`GroupMetadata`).
     Classic(GroupId, Option<Arc<GroupMetadataValue>>),
-    /// One of the records that make up a group of the consumer protocol.
+    /// One of the records that together store a consumer-protocol group.
     Consumer(GroupId, ConsumerRecord),
 }
 
@@ -58,7 +58,7 @@ impl GroupRecord {
         }
     }
 
-    /// The bytes of the key and of the value.
+    /// Encodes the record as key bytes and value bytes.
     #[must_use]
     pub fn encode(&self) -> (Vec<u8>, Option<Vec<u8>>) {
         let value = match self {
@@ -73,7 +73,8 @@ impl GroupRecord {
         (self.key().encode(), value)
     }
 
-    /// Errors: [`StorageError::Truncated`], [`StorageError::Corrupt`].
+    /// Decodes a record from its key and value. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are
+    /// invalid.
     pub fn decode(key: &[u8], value: Option<&Bytes>) -> Result<Self, StorageError> {
         Ok(match GroupKey::decode(key)? {
             GroupKey::Offset(group, partition) => Self::Offset(group, partition, decode_value(value)?),
@@ -86,7 +87,7 @@ impl GroupRecord {
         })
     }
 
-    /// The value as text, with the names of its fields; `None` for a tombstone.
+    /// Formats the record's value as text with field names. Returns `None` for a tombstone.
     #[must_use]
     pub fn value_words(&self) -> Option<String> {
         match self {

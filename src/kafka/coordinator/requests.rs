@@ -1,9 +1,10 @@
-//! Handles the requests of group members: JoinGroup, SyncGroup, Heartbeat, LeaveGroup, ConsumerGroupHeartbeat.
+//! Routes JoinGroup, SyncGroup, Heartbeat, LeaveGroup and ConsumerGroupHeartbeat requests to their groups.
 //!
-//! A group has one protocol at a time, classic or consumer, and that protocol decides about the request. Classic members may
-//! belong to a group of the consumer protocol while its members are upgraded one after the other (KIP-848).
+//! A group uses either the classic protocol or the consumer protocol at any given time, and that protocol decides how to handle the
+//! request. The coordinator then appends the resulting records, updates the timers and sends the responses. During a rolling
+//! upgrade, a consumer-protocol group can also contain classic members (KIP-848).
 //!
-//! Called by: `broker/groups`. Source: Kafka's `GroupCoordinatorService`, `GroupMetadataManager`.
+//! Source: Kafka's `GroupCoordinatorService` and `GroupMetadataManager`.
 
 use std::sync::Arc;
 
@@ -26,13 +27,14 @@ use tribunal_model::protocol::{
     Request, Response, SyncGroupRequest,
 };
 
-/// What answers the requests of one API. Its implementation stands beside the logic that decides about them.
+/// A handler for the requests of one API. Each implementation is located next to the logic for that API.
 pub(super) trait TryHandler<R> {
-    /// Errors: the code with which the whole request is refused. It is not answered yet then.
+    /// Handles a request. If the handler returns an error, it has not responded, and the caller must reject the whole request with
+    /// that error.
     fn try_handle(&mut self, request: &R, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) -> Result<(), ErrorCode>;
 }
 
-/// A request of a classic member that only an existing group can serve.
+/// A request from a classic member that requires the group to exist.
 #[derive(Clone, Copy)]
 enum MemberRequest<'a> {
     Sync(&'a SyncGroupRequest),
@@ -59,7 +61,8 @@ impl MemberRequest<'_> {
 }
 
 impl GroupCoordinator {
-    /// Handles a request of a member or an operator. Each is answered once: now, or when what the answer depends on is committed.
+    /// Handles a request from a group member or an operator. Each request receives one response, either immediately or after the
+    /// records that it depends on are committed.
     pub fn handle(&mut self, request: &Request, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) {
         let handled = dispatch!(GroupCoordinator: request => self.try_handle(request, reply_to, ctx));
         if let Err(code) = handled {
@@ -111,7 +114,7 @@ impl TryHandler<Box<ConsumerGroupHeartbeatRequest>> for GroupCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        // Clients of the first version have no id of their own (KIP-1082).
+        // Clients that use the first version of this API rely on the coordinator to generate their member ID (KIP-1082).
         if request.member.is_empty() && request.epoch == JOIN_GROUP_MEMBER_EPOCH {
             let member = self.generate_member_id(&request.client, ctx);
             return self.consumer_group_heartbeat(&ConsumerGroupHeartbeatRequest { member, ..(**request).clone() }, reply_to, ctx);
@@ -129,8 +132,8 @@ impl TryHandler<LeaveGroupRequest> for GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         match self.handle_member_request(MemberRequest::Leave(request), reply_to, ctx) {
-            // Since KIP-345 a request names several members, and the answer has an error for each of them: an unknown group is
-            // reported as "unknown member" once per member, not as an error of the whole request.
+            // Since KIP-345, a LeaveGroup request can list several members and the response has an error code for each. An unknown
+            // group is therefore reported as UNKNOWN_MEMBER_ID per member rather than as a top-level error.
             Err(ErrorCode::UnknownMemberId) => {
                 let members = request.members.iter().map(|(member, _)| (member.clone(), Some(ErrorCode::UnknownMemberId)));
                 ctx.reply(reply_to, LeaveGroupResponse { error: None, members: members.collect() }.into());
@@ -149,14 +152,14 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
-        // Checked before the group is created: a request that is refused must not leave an empty group.
+        // Validate the request before creating the group, so that a rejected request does not leave an empty group behind.
         ClassicGroup::check_session_timeout(&request, ctx.classic_rules())?;
         let new_member_id = self.generate_member_id(&request.client, ctx);
         let id = request.group.clone();
         if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get(&id)
             && group.members().is_empty()
         {
-            // An empty group of the consumer protocol becomes a classic one as soon as a classic member joins it (KIP-848).
+            // An empty consumer-protocol group becomes a classic group as soon as a classic member joins it (KIP-848).
             let records: Vec<_> = group.tombstones().into_iter().map(|record| GroupRecord::Consumer(id.clone(), record)).collect();
             self.append(shard_id, &records, ctx)?;
             self.shard_mut(shard_id).groups.remove(&id);
@@ -168,7 +171,7 @@ impl GroupCoordinator {
             Group::Classic(group) => {
                 let mut out = ClassicOutcome::default();
                 let joined = group.join(&request, reply_to, &new_member_id, ctx.classic_rules(), &mut out);
-                // Applied also if the request is refused: a member that has no room in the group is removed from it.
+                // Apply the outcome even if the request is rejected, because a member that exceeds the group size limit is removed.
                 self.apply_classic_outcome(shard_id, &id, out, ctx);
                 joined
             }
@@ -180,8 +183,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Creates the group that its first member joins. Errors: UNKNOWN_MEMBER_ID if the member has an id already, which only an
-    /// older group of this name can have given it.
+    /// Creates a classic group when its first member joins. Returns UNKNOWN_MEMBER_ID if the member already has an ID, which must
+    /// come from an earlier group with the same name.
     fn create_classic_group(
         &mut self,
         shard_id: TopicPartition,
@@ -192,13 +195,14 @@ impl GroupCoordinator {
             return Err(ErrorCode::UnknownMemberId);
         }
         let group = ClassicGroup::new(request.group.clone(), ctx.wall());
-        // Stored without members, as in Kafka: so the next coordinator knows the group, and removes it if it stays empty.
+        // As in Kafka, persist the empty group, so that the next coordinator loads it and can delete it if it stays empty.
         self.append(shard_id, &[GroupRecord::Classic(request.group.clone(), Some(Arc::new(group.to_value())))], ctx)?;
         self.shard_mut(shard_id).groups.insert(request.group.clone(), Group::Classic(Box::new(group)));
         Ok(())
     }
 
-    /// Errors: UNKNOWN_MEMBER_ID if the group does not exist; otherwise those of the group.
+    /// Forwards a classic member's request to its group. Returns UNKNOWN_MEMBER_ID if the group does not exist, and otherwise
+    /// propagates the group's error.
     fn handle_member_request(
         &mut self,
         request: MemberRequest<'_>,
@@ -244,7 +248,8 @@ impl GroupCoordinator {
         let decision = match self.shard_mut(shard_id).groups.get(id) {
             Some(Group::Consumer(group)) => group.heartbeat(request, environment)?,
             None if is_joining => ConsumerGroup::new(id.clone()).heartbeat(request, environment)?,
-            // An empty classic group is replaced, whatever the migration policy; one with members is converted (KIP-848).
+            // An empty classic group is replaced regardless of the migration policy, whereas a group with members is upgraded
+            // (KIP-848).
             Some(Group::Classic(group)) if is_joining && group.state() == GroupState::Empty => {
                 ConsumerGroup::new(id.clone()).heartbeat(request, environment)?
             }
@@ -256,14 +261,14 @@ impl GroupCoordinator {
         let (decision, response) = decision.split();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.apply_decision_and_reply(shard_id, id, decision, reply, ctx)?;
-        // Only now is a new member in the group.
+        // Record the reported partitions last, because a new member exists only after the decision has been applied.
         if let (Some(Group::Consumer(group)), Some(owned)) = (self.shard_mut(shard_id).groups.get_mut(id), &request.owned) {
             group.note_reported(&request.member, owned);
         }
         Ok(())
     }
 
-    /// Applies a decision about a group of the consumer protocol, and replies when its records are committed.
+    /// Applies a decision for a consumer-protocol group and responds once its records are committed.
     fn apply_decision_and_reply(
         &mut self,
         shard_id: TopicPartition,
@@ -279,8 +284,8 @@ impl GroupCoordinator {
         Ok(())
     }
 
-    /// Appends the records of a decision about a group of the consumer protocol, and applies them. Returns the offset after
-    /// them, or `None` if there were none. Errors: as [`GroupCoordinator::append`]; then nothing has changed.
+    /// Appends and applies the records of a decision for a consumer-protocol group. Returns the offset after the records, or `None`
+    /// if the decision has no records. If [`GroupCoordinator::append`] fails, its error is returned and the group is unchanged.
     pub(super) fn apply_decision(
         &mut self,
         shard_id: TopicPartition,
@@ -288,8 +293,8 @@ impl GroupCoordinator {
         decision: Decision<()>,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<Option<Offset>, ErrorCode> {
-        // A conversion is one batch: the tombstone of the old protocol's group and the records of the new one. So a coordinator
-        // that reads the log finds the group in one of the two protocols, never in both or in none.
+        // A migration writes the old group's tombstone and the new group's records in one batch, so that a coordinator replaying
+        // the log always finds the group under exactly one protocol.
         let was_classic = matches!(self.shard_mut(shard_id).groups.get(id), Some(Group::Classic(_)));
         let mut records: Vec<GroupRecord> = if was_classic { vec![GroupRecord::Classic(id.clone(), None)] } else { Vec::new() };
         records.extend(decision.records.iter().map(|record| GroupRecord::Consumer(id.clone(), record.clone())));
@@ -298,17 +303,17 @@ impl GroupCoordinator {
             records.push(GroupRecord::Classic(id.clone(), Some(Arc::new(group.to_value()))));
         }
         let end = if records.is_empty() { None } else { Some(self.append(shard_id, &records, ctx)?) };
-        // The records are in the log: what follows changes the groups in memory accordingly, and cannot fail.
+        // The records are now in the log, and the remaining in-memory updates cannot fail.
         let before = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if was_classic && let Some(group) = self.shard_mut(shard_id).groups.remove(id) {
             self.cancel_timers(id, &group);
-            // The members join again, and are then served by the new group.
+            // Make the waiting members rejoin, so that the upgraded group serves them.
             reject_waiting_members(group, ErrorCode::RebalanceInProgress, ctx);
         }
         for record in &records {
             self.shard_mut(shard_id).apply_consumer(record);
         }
-        // Only now: the records may have created the group.
+        // Look up the group after applying the records, because the records may have created it.
         if let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get_mut(id) {
             if let Some(version) = decision.metadata_seen {
                 group.note_metadata_seen(version);
@@ -332,7 +337,8 @@ impl GroupCoordinator {
         Ok(end)
     }
 
-    /// Applies what a classic group decided. If the group has to be written, its answers wait until that is committed.
+    /// Applies the side effects of a classic group's decision. If the group must be persisted, the responses are delayed until the
+    /// write commits.
     pub(super) fn apply_classic_outcome(
         &mut self,
         shard_id: TopicPartition,
@@ -352,7 +358,7 @@ impl GroupCoordinator {
         }
         let Some(Group::Classic(group)) = self.shard_mut(shard_id).groups.get(id) else { return };
         let (generation, value) = (group.generation(), Arc::new(group.to_value()));
-        // Answered after the commit: a member must not act on a state that the next coordinator does not have.
+        // Respond only after the commit, so that no member acts on state that the next coordinator would not have.
         let on_commit = OnCommit::Assignment { group: id.clone(), generation, replies: out.replies };
         match self.append(shard_id, &[GroupRecord::Classic(id.clone(), Some(value))], ctx) {
             Ok(end) => self.park(shard_id, end, on_commit, ctx),
@@ -363,7 +369,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// A classic group's assignment is committed, or could not be written.
+    /// Called when the write of a classic group's assignment has been committed or has failed.
     pub(super) fn assignment_written(
         &mut self,
         shard_id: TopicPartition,
@@ -377,7 +383,8 @@ impl GroupCoordinator {
         let before = group.state();
         let mut out = ClassicOutcome::default();
         group.assignment_written(generation, written, ctx.classic_rules(), &mut out);
-        // The replacement of a static member is written, too, but leaves the assignment as it is.
+        // Emit an event only if the write completed a rebalance. Replacing a static member also writes the group but does not
+        // change the assignment.
         if before == GroupState::CompletingRebalance && group.state() == GroupState::Stable {
             let assignment = Arc::new(super::shard::classic_assignment(group, ctx.topics));
             out.facts.insert(0, GroupFact::AssignmentDecided { group: id.clone(), assignment });
@@ -386,7 +393,8 @@ impl GroupCoordinator {
     }
 }
 
-/// Returns `None` for SyncGroup: the group answers it when the assignment is committed.
+/// Passes a member's request to a classic group and returns the response. Returns `None` for SyncGroup, because the group responds
+/// once the assignment is committed.
 fn handle_by_classic_group(
     group: &mut ClassicGroup,
     request: MemberRequest<'_>,
@@ -399,7 +407,7 @@ fn handle_by_classic_group(
         MemberRequest::Sync(request) => group.sync(request, reply_to, rules, out).map(|()| None),
         MemberRequest::Heartbeat(request) => match group.heartbeat(request, rules, out) {
             Ok(()) => Ok(Some(HeartbeatResponse { error: None }.into())),
-            // Not a refusal: it asks the member to join again.
+            // REBALANCE_IN_PROGRESS is a normal heartbeat response that asks the member to rejoin.
             Err(code @ ErrorCode::RebalanceInProgress) => Ok(Some(HeartbeatResponse { error: Some(code) }.into())),
             Err(code) => Err(code),
         },
@@ -407,7 +415,7 @@ fn handle_by_classic_group(
     }
 }
 
-/// Answers the JoinGroup and SyncGroup requests that wait in a classic group which is no longer served here.
+/// Rejects the pending JoinGroup and SyncGroup requests of a classic group that is being unloaded or replaced.
 pub(super) fn reject_waiting_members(group: Group, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
     if let Group::Classic(mut group) = group {
         let mut out = ClassicOutcome::default();
@@ -418,7 +426,7 @@ pub(super) fn reject_waiting_members(group: Group, code: ErrorCode, ctx: &mut Co
     }
 }
 
-/// Emits `MemberFenced` if the error means that the sender is not, or no longer, the member it claims to be.
+/// Emits `MemberFenced` if the error means that the sender is not a current member of the group.
 fn emit_if_fenced(
     group: &GroupId,
     member: &MemberId,

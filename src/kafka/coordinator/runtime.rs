@@ -1,19 +1,26 @@
-//! What every coordinator does with the partitions of its topic: load them, append its decisions, wait for their commit, and hand
-//! them over.
+//! The runtime that the group coordinator and the transaction coordinator share for managing the partitions of their internal
+//! topics.
+//!
+//! When a broker becomes the leader of a coordinator partition, the runtime replays the log in chunks to rebuild the partition's
+//! state. While serving requests, the coordinator appends records and parks the follow-up work until the high watermark passes
+//! those records. When the broker loses leadership, the runtime releases the state and returns the parked writes to the
+//! coordinator.
 //!
 //! ```text
-//! begin ──► load, a part of the log per turn ──► serve: append ─► park ─► committed ─► (the coordinator answers)
-//!    └───────────────────┴─────────────────────────┴──► release: another broker leads the partition
+//! begin ──► load, one chunk of the log per step ──► serve: append ─► park ─► committed ─► (the coordinator responds)
+//!    └───────────────────┴────────────────────────────┴──► release: another broker leads the partition
 //! ```
 //!
-//! A coordinator brings its [`ShardState`]: what it keeps of one partition, how that follows from the log, and what it does when a write is
-//! committed. The groups' one is [`super::GroupCoordinator`], the transactions' [`super::transaction::TransactionCoordinator`].
+//! Each coordinator implements [`ShardState`] to define its per-partition state, how that state is replayed from the log, and the
+//! work that follows a committed write. The two coordinators are [`super::GroupCoordinator`] and
+//! [`super::transaction::TransactionCoordinator`].
 //!
-//! Invariant: a partition is served by its leader, in that leader epoch, once the whole log is read and committed.
+//! Invariant: a partition is served only by its leader in the current leader epoch, and only after the whole log has been replayed
+//! and committed.
 //!
-//! Source: Kafka's `CoordinatorRuntime`, `CoordinatorLoaderImpl`.
+//! Source: Kafka's `CoordinatorRuntime` and `CoordinatorLoaderImpl`.
 //!
-//! Kafka differs: it serves a partition as soon as its log is read, committed or not.
+//! Kafka differs: it serves a partition as soon as the log has been replayed, even if some records are not committed yet.
 
 use std::fmt::Debug;
 use std::ops::{Deref, DerefMut};
@@ -29,59 +36,61 @@ use tribunal_model::protocol::{Request, Response};
 use tribunal_model::record::{BatchBuilder, RecordBatch};
 use tribunal_model::time::{Duration, Timers, Trail};
 
-/// How many bytes of the log one turn reads, so that loading a long log does not hold up other work.
+/// The maximum number of bytes to load in one step, so that a long log does not block other work.
 const LOAD_BYTES: u32 = 65_536;
 
-/// What a coordinator keeps of one partition of its topic.
+/// A coordinator's in-memory state for one partition of its internal topic.
 pub(super) trait ShardState: Clone + Debug {
-    /// What is done when a write is committed.
+    /// The action to perform when a write is committed.
     type Write: Clone + Debug;
-    /// The coordinator's timers, those of the runtime among them.
+    /// The coordinator's timer type, which includes the runtime's timers.
     type Timer: Ord + Clone + Debug + From<RuntimeTimer>;
 
-    /// Applies a batch of the log. Errors: [`StorageError::Corrupt`], [`StorageError::Truncated`].
+    /// Replays one batch from the log. Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if a record cannot be
+    /// decoded.
     fn replay(&mut self, batch: &RecordBatch) -> Result<(), StorageError>;
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum RuntimeTimer {
-    /// Read the next part of this partition's log.
+    /// Fires when the next chunk of this partition's log should be loaded.
     Load(PartitionIndex),
-    /// This write has to be committed.
+    /// Fires when the write with this ID has not been committed in time.
     Commit(u64),
 }
 
 /// A partition that this broker coordinates.
 #[derive(Clone, Debug)]
 pub(super) struct CoordinatedPartition<S> {
-    /// The leader epoch in which it does.
+    /// The leader epoch in which this broker coordinates the partition.
     pub(super) epoch: LeaderEpoch,
-    /// How far the log is read; `None` once the partition is served.
+    /// The loading progress, or `None` once the partition is being served.
     pub(super) loading: Option<Loading>,
     shard: S,
 }
 
-/// How far a log is read.
+/// The progress of loading a partition's log.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Loading {
     /// The next offset to read.
     next: Offset,
-    /// The log end offset when this broker became leader: all below it is to be read, and committed, before a request is served.
+    /// The log end offset at the time this broker became leader. All earlier records must be replayed and committed before the
+    /// coordinator serves requests.
     end: Offset,
 }
 
-/// A write whose commit is awaited.
+/// A write that is waiting to be committed.
 #[derive(Clone, Debug)]
 pub(super) struct ParkedWrite<W> {
     pub(super) partition: TopicPartition,
-    /// The offset after the records: they are committed when the high watermark reaches it.
+    /// The offset after the written records. The write is committed when the high watermark reaches this offset.
     pub(super) end: Offset,
-    /// The cause of the write, for the events that follow from its commit.
+    /// The cause of the write, which is attached to the events that its commit produces.
     pub(super) trail: Trail,
     pub(super) on_commit: W,
 }
 
-/// An answer that waits for a commit; if that fails, the request is refused instead.
+/// A response that is waiting for a write to commit. If the write fails, the coordinator sends an error response instead.
 #[derive(Clone, Debug)]
 pub(super) struct PendingReply {
     pub(super) reply_to: ReplyTo,
@@ -89,22 +98,22 @@ pub(super) struct PendingReply {
     pub(super) request: Request,
 }
 
-/// The result of reading a part of a log.
+/// The result of loading one chunk of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Loaded {
-    /// There is more to read, or to commit.
+    /// Part of the log has not been replayed or committed yet.
     Partly,
-    /// From now on the partition is served.
+    /// The log is fully loaded, and the coordinator now serves the partition.
     Whole,
-    /// The log cannot be read: this broker does not coordinate the partition in this leader epoch.
+    /// The log is unreadable, so this broker does not coordinate the partition in the current leader epoch.
     Unreadable,
 }
 
-/// The partitions that a broker coordinates, and the writes to them.
+/// The partitions that a broker coordinates and their pending writes.
 #[derive(Clone, Debug)]
 pub(super) struct Runtime<S: ShardState> {
     pub(super) shards: SortedMap<PartitionIndex, CoordinatedPartition<S>>,
-    /// By number, in the order in which they were appended.
+    /// The pending writes, keyed by IDs that increase in append order.
     pub(super) writes: SortedMap<u64, ParkedWrite<S::Write>>,
     pub(super) timers: Timers<S::Timer>,
     next_write: u64,
@@ -117,12 +126,12 @@ impl<S: ShardState> Default for Runtime<S> {
 }
 
 impl<S: ShardState> Runtime<S> {
-    /// Whether a partition is coordinated in this leader epoch, loaded or not.
+    /// Returns whether this broker coordinates the partition in the given leader epoch, even if it is still loading.
     pub(super) fn coordinates(&self, partition: TopicPartition, epoch: LeaderEpoch) -> bool {
         self.shards.get(&partition.partition).is_some_and(|shard| shard.epoch == epoch)
     }
 
-    /// Starts to load a partition that this broker leads now. Returns whether it has its log.
+    /// Starts loading a partition that this broker now leads. Returns `false` if the broker has no log for the partition.
     pub(super) fn begin(
         &mut self,
         partition: TopicPartition,
@@ -131,15 +140,15 @@ impl<S: ShardState> Runtime<S> {
         ctx: &CoordinatorContext<'_, '_>,
     ) -> bool {
         let Some(log) = ctx.partitions.get(partition).map(Partition::log) else { return false };
-        // Up to the present end: what is appended later is this coordinator's own, and applied when it is written.
+        // Load only up to the current log end, because this coordinator applies its own later writes directly.
         let loading = Some(Loading { next: log.start_offset(), end: log.end_offset() });
         self.shards.insert(partition.partition, CoordinatedPartition { epoch, loading, shard });
         self.timers.set(RuntimeTimer::Load(partition.partition).into(), ctx.mono(), ctx.trail());
         true
     }
 
-    /// Another broker leads the partition, or this one in another epoch. Returns what was kept of it, and the writes whose commit nobody
-    /// will hear of here: the next leader may truncate them.
+    /// Releases a partition after its leader or leader epoch has changed. Returns the partition's state and its pending writes,
+    /// whose outcome is unknown because the next leader may truncate them.
     pub(super) fn release(&mut self, partition: TopicPartition) -> Option<(S, Vec<ParkedWrite<S::Write>>)> {
         let released = self.shards.remove(&partition.partition)?;
         let (lost, kept): (Vec<_>, Vec<_>) =
@@ -150,7 +159,7 @@ impl<S: ShardState> Runtime<S> {
         Some((released.shard, lost.into_iter().map(|(_, write)| write).collect()))
     }
 
-    /// Whether requests about a partition are served here. Errors: NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
+    /// Checks that this broker serves the partition. Returns NOT_COORDINATOR or COORDINATOR_LOAD_IN_PROGRESS otherwise.
     pub(super) fn serves(&self, partition: PartitionIndex) -> Result<(), ErrorCode> {
         match self.shards.get(&partition) {
             None => Err(ErrorCode::NotCoordinator),
@@ -159,14 +168,14 @@ impl<S: ShardState> Runtime<S> {
         }
     }
 
-    /// The partitions that are served, with what is kept of them.
+    /// Returns the fully loaded partitions and their states.
     pub(super) fn served(&self) -> impl Iterator<Item = (PartitionIndex, &S)> {
         let served = self.shards.iter().filter(|(_, shard)| shard.loading.is_none());
         served.map(|(partition, shard)| (*partition, &shard.shard))
     }
 
-    /// Keeps what follows a write until all below `end` is committed. The caller then looks whether that is so already, as with a single
-    /// replica.
+    /// Parks `on_commit` until all records below `end` are committed. The caller must then check whether the records are already
+    /// committed, as they are with a single replica.
     pub(super) fn park(
         &mut self,
         partition: TopicPartition,
@@ -181,13 +190,14 @@ impl<S: ShardState> Runtime<S> {
         self.writes.insert(number, ParkedWrite { partition, end, trail: ctx.trail(), on_commit });
     }
 
-    /// The numbers of the writes to a partition that are committed.
+    /// Returns the IDs of the partition's pending writes that are now committed.
     pub(super) fn committed(&self, partition: TopicPartition, high_watermark: Offset) -> Vec<u64> {
         let is_committed = |write: &ParkedWrite<S::Write>| write.partition == partition && write.end <= high_watermark;
         self.writes.iter().filter(|(_, write)| is_committed(write)).map(|(number, _)| *number).collect()
     }
 
-    /// Takes a committed write, and goes on with its cause. `None`: what followed another one has completed it.
+    /// Removes a committed write and restores its cause in the context. Returns `None` if the write was already completed as a side
+    /// effect of another write.
     pub(super) fn take_committed(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) -> Option<ParkedWrite<S::Write>> {
         self.timers.cancel(RuntimeTimer::Commit(number).into());
         let write = self.writes.remove(&number)?;
@@ -196,13 +206,13 @@ impl<S: ShardState> Runtime<S> {
         Some(write)
     }
 
-    /// Whether a log that was read waits only for its commit, and now is committed.
+    /// Returns whether a loading partition has been fully replayed and its records are now committed.
     pub(super) fn is_load_committed(&self, partition: TopicPartition, high_watermark: Offset) -> bool {
         let loading = self.shards.get(&partition.partition).and_then(|shard| shard.loading);
         loading.is_some_and(|loading| loading.next >= loading.end && high_watermark >= loading.end)
     }
 
-    /// Reads the next part of a partition's log.
+    /// Replays the next chunk of a partition's log.
     pub(super) fn load(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) -> Loaded {
         let Some(known) = self.shards.get_mut(&partition.partition) else { return Loaded::Partly };
         let (Some(mut loading), Some(replica)) = (known.loading, ctx.partitions.get(partition)) else { return Loaded::Partly };
@@ -218,7 +228,7 @@ impl<S: ShardState> Runtime<S> {
                 return Loaded::Partly;
             }
         }
-        // All is read, but not all committed: the high watermark brings it here again.
+        // The log is fully replayed but not fully committed, so loading resumes when the high watermark advances.
         if replica.high_watermark() < loading.end {
             return Loaded::Partly;
         }
@@ -227,9 +237,9 @@ impl<S: ShardState> Runtime<S> {
     }
 }
 
-/// Applies batches that were read from the log. Returns the next offset to read.
+/// Replays batches that were read from the log and returns the next offset to read.
 fn replay<S: ShardState>(shard: &mut S, batches: Vec<bytes::Bytes>, loading: Loading) -> Result<Offset, StorageError> {
-    // The topic is compacted: if a read returns nothing, no record is left up to the end.
+    // An empty read means that compaction has removed all remaining records before the end offset.
     let mut next = if batches.is_empty() { loading.end } else { loading.next };
     for bytes in batches {
         let batch = RecordBatch::decode(bytes)?;
@@ -239,9 +249,9 @@ fn replay<S: ShardState>(shard: &mut S, batches: Vec<bytes::Bytes>, loading: Loa
     Ok(next)
 }
 
-/// Appends records, each a key and a value, as one batch, which is written whole or not at all. Returns the offset after them.
+/// Appends key-value records as one atomic batch and returns the offset after the batch.
 ///
-/// Errors: as [`CoordinatorContext::append`].
+/// Errors from [`CoordinatorContext::append`] are propagated.
 pub(super) fn append(
     to: TopicPartition,
     records: impl IntoIterator<Item = (Vec<u8>, Option<Vec<u8>>)>,

@@ -1,9 +1,9 @@
-//! The groups and offsets of one partition of `__consumer_offsets`.
+//! The in-memory groups and offsets for one partition of `__consumer_offsets`.
 //!
-//! Invariant: replaying the partition's log gives the groups and offsets as of its last record. What is not stored is lost in a
-//! fail-over: the requests that wait for an answer, and rebalances that were under way.
+//! Invariant: replaying the partition's log rebuilds the groups and offsets as of the last record. Pending requests and unfinished
+//! rebalances are not persisted, so a failover loses them.
 //!
-//! Called by: `runtime`. Source: Kafka's `GroupCoordinatorShard`.
+//! Source: Kafka's `GroupCoordinatorShard`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -25,24 +25,24 @@ use tribunal_model::record::control::ControlRecord;
 #[derive(Clone, Debug, Default)]
 pub(super) struct CoordinatorShard {
     pub groups: SortedMap<GroupId, Group>,
-    /// Committed offsets, also of groups without members ("simple" groups in Kafka), which have no entry in `groups`. The entry
-    /// of a simple group stays when its last offset is deleted, until the next expiry check, as in Kafka.
+    /// The committed offsets of each group, including memberless groups that have no entry in `groups` (Kafka's "simple" groups).
+    /// As in Kafka, a simple group remains until the next expiry check after its last offset is deleted.
     pub offsets: SortedMap<GroupId, GroupOffsets>,
-    /// Offsets that take effect when their transactions commit.
+    /// The offsets that will take effect when their transactions commit.
     pub pending_offsets: PendingOffsets,
 }
 
-/// A group, by its protocol.
+/// A group that uses either the classic protocol or the consumer protocol.
 #[derive(Clone, Debug)]
 pub(super) enum Group {
-    /// JoinGroup and SyncGroup.
+    /// A group whose members use JoinGroup and SyncGroup.
     Classic(Box<ClassicGroup>),
-    /// ConsumerGroupHeartbeat (KIP-848).
+    /// A group whose members use ConsumerGroupHeartbeat (KIP-848).
     Consumer(Box<ConsumerGroup>),
 }
 
 impl Group {
-    /// The group's protocol, its state, and its generation or group epoch.
+    /// Returns the group's protocol, its state, and its generation or group epoch.
     pub(super) fn status(&self) -> (GroupKind, GroupState, i32) {
         match self {
             Self::Classic(group) => (GroupKind::Classic, group.state(), group.generation()),
@@ -50,8 +50,8 @@ impl Group {
         }
     }
 
-    /// The partitions that each member may own: in a classic group those of the assignment, otherwise those that the member has
-    /// been given or has not revoked yet.
+    /// Returns the partitions that each member may own. For a consumer-protocol group, the result includes partitions that the
+    /// member has not revoked yet.
     pub(super) fn assignment(&self, topics: &TopicsView) -> AssignmentFacts {
         match self {
             Self::Classic(group) => classic_assignment(group, topics),
@@ -71,7 +71,7 @@ impl Group {
         self.status().1 == GroupState::Empty
     }
 
-    /// Whether the group is empty and no client is about to join it.
+    /// Returns whether the group is empty and has no pending members.
     pub(super) fn is_abandoned(&self) -> bool {
         match self {
             Self::Classic(group) => self.is_empty() && group.pending_members().is_empty(),
@@ -79,7 +79,8 @@ impl Group {
         }
     }
 
-    /// The records that delete a group; `None` is a group that only stores offsets, which counts as a classic one.
+    /// Returns the tombstones that delete a group. A `group` of `None` denotes a group that only stores offsets, which is treated
+    /// as a classic group.
     pub(super) fn tombstones(id: &GroupId, group: Option<&Self>) -> Vec<GroupRecord> {
         match group {
             Some(Self::Consumer(group)) => {
@@ -96,7 +97,7 @@ impl Group {
         }
     }
 
-    /// From when on the group's offsets age (KIP-211).
+    /// Returns the starting point of the retention period for the group's offsets (KIP-211).
     pub(super) fn expiration_base(&self) -> ExpirationBase {
         match self {
             Self::Classic(group) => group.expiration_base(),
@@ -142,7 +143,7 @@ impl CoordinatorShard {
                 self.groups.insert(id.clone(), Group::Classic(Box::new(group)));
             }
             GroupRecord::Classic(id, None) => {
-                // A tombstone deletes a group of its own protocol only.
+                // A classic group tombstone does not delete a consumer-protocol group with the same ID.
                 if matches!(self.groups.get(id), Some(Group::Classic(_))) {
                     self.groups.remove(id);
                 }
@@ -152,7 +153,7 @@ impl CoordinatorShard {
         }
     }
 
-    /// All groups; one that only stores offsets is an empty classic group.
+    /// Lists all groups, reporting a group that only stores offsets as an empty classic group.
     pub(super) fn list_groups(&self) -> Vec<(GroupId, GroupKind, GroupState)> {
         let status = |(id, group): (&GroupId, &Group)| {
             let (kind, state, _) = group.status();
@@ -163,13 +164,14 @@ impl CoordinatorShard {
         self.groups.iter().map(status).chain(simple).collect()
     }
 
-    /// Applies a record of a group of the consumer protocol, which the first record creates and the last tombstone removes.
+    /// Applies a record to a consumer-protocol group. The first record creates the group, and the final tombstone removes it.
     pub(super) fn apply_consumer(&mut self, record: &GroupRecord) {
         let GroupRecord::Consumer(id, consumer_record) = record else { return };
         let is_deletion = matches!(consumer_record, ConsumerRecord::Group(None));
         let group = self.groups.entry(id.clone());
         let group = group.or_insert_with(|| Group::Consumer(Box::new(ConsumerGroup::new(id.clone()))));
-        // The group was upgraded. Tombstones delete a group of their own protocol only.
+        // A consumer-protocol record for a classic group means that the group was upgraded. A tombstone deletes only a group of its
+        // own protocol.
         if let Group::Classic(_) = group {
             if is_deletion {
                 return;
@@ -185,22 +187,23 @@ impl CoordinatorShard {
         }
     }
 
-    /// Applies a committed offset, or its tombstone.
+    /// Applies an offset commit record or its tombstone.
     pub(super) fn apply_offset(&mut self, record: &GroupRecord) {
         let GroupRecord::Offset(id, partition, value) = record else { return };
-        // A tombstone must not create an entry: an empty one would be listed as a group.
+        // A tombstone must not create an entry, because an empty entry would be listed as a group.
         if value.is_none() && !self.offsets.contains_key(id) {
             return;
         }
         let offsets = self.offsets.entry(id.clone()).or_default();
         offsets.apply(partition, value.as_ref());
-        // An entry without offsets is needed only for a simple group: it is all that is known of it.
+        // Only a simple group keeps an empty entry, because that entry is the only evidence that the group exists.
         if offsets.is_empty() && self.groups.contains_key(id) {
             self.offsets.remove(id);
         }
     }
 
-    /// Forgets a group that was deleted, unless it still has offsets: then it goes on as a simple group.
+    /// Removes a deleted group's offset entry if the entry is empty. A deleted group that still has offsets continues as a simple
+    /// group.
     pub(super) fn remove_if_without_offsets(&mut self, record: &GroupRecord) {
         let (GroupRecord::Classic(id, None) | GroupRecord::Consumer(id, ConsumerRecord::Group(None))) = record else { return };
         if self.offsets.get(id).is_some_and(GroupOffsets::is_empty) {
@@ -208,13 +211,13 @@ impl CoordinatorShard {
         }
     }
 
-    /// Whether the group only stores offsets.
+    /// Returns whether the group is a simple group, which only stores offsets.
     pub(super) fn is_simple(&self, id: &GroupId) -> bool {
         self.offsets.contains_key(id) && !self.groups.contains_key(id)
     }
 }
 
-/// The partitions that the assignment of a classic group gives to each member.
+/// Returns the partitions assigned to each member of a classic group.
 pub(super) fn classic_assignment(group: &ClassicGroup, topics: &TopicsView) -> AssignmentFacts {
     let partition = |named: &NamedPartition| topics.partition(&named.topic, named.partition);
     let members = group.members().iter();

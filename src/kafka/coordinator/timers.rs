@@ -1,7 +1,8 @@
-//! What the coordinator does when time has passed: session and rebalance timeouts of members, commits that take too long, and the
-//! expiry of offsets. Also removes the offsets of deleted topics, which are written in the same way as expired ones.
+//! Handles the group coordinator's timers. The coordinator removes members whose session or rebalance timeout expires, fails writes
+//! that take too long to commit, and periodically deletes expired offsets. The offsets of deleted topics are removed with the same
+//! tombstones as expired offsets.
 //!
-//! Called by: `broker/groups`. Source: Kafka's `GroupCoordinatorService`, `OffsetMetadataManager`; KIP-211 (expiry of offsets).
+//! Source: Kafka's `GroupCoordinatorService` and `OffsetMetadataManager`; KIP-211 (offset expiry).
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::SortedSet;
@@ -19,7 +20,7 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::time::Duration;
 
 impl GroupCoordinator {
-    /// Handles every timer that is due.
+    /// Handles all expired timers.
     pub fn handle_deadline(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
         while let Some((timer, trail)) = self.runtime.timers.pop_due(ctx.mono()) {
             ctx.resume(trail);
@@ -65,7 +66,7 @@ impl GroupCoordinator {
         else {
             return;
         };
-        // This broker coordinates the group no more: the next coordinator starts its own timers.
+        // Ignore the timer if this broker no longer coordinates the group, because the new coordinator starts its own timers.
         let Ok(shard_id) = self.shard_of(id, ctx) else { return };
         let Some(Group::Consumer(group)) = self.shard_mut(shard_id).groups.get(id) else { return };
         let environment = ctx.environment(id);
@@ -79,14 +80,14 @@ impl GroupCoordinator {
             | CoordinatorTimer::Commit(_) => None,
         };
         let Some(decision) = decision else { return };
-        // If the removal of the member cannot be written now, it is tried again: otherwise its partitions had no reader for ever.
+        // Retry if the member's removal cannot be written now. Otherwise the member's partitions would never be reassigned.
         if self.apply_decision(shard_id, id, decision, ctx).is_err() {
             let retry_at = ctx.mono().plus(ctx.config.group_consumer_heartbeat_interval);
             self.runtime.timers.set(timer.clone(), retry_at, ctx.trail());
         }
     }
 
-    /// Applies the timer updates of a decision about a group of the consumer protocol.
+    /// Applies the timer updates from a decision for a consumer-protocol group.
     pub(super) fn update_timers(&mut self, id: &GroupId, updates: Vec<TimerUpdate>, ctx: &CoordinatorContext<'_, '_>) {
         for update in updates {
             match update {
@@ -101,7 +102,7 @@ impl GroupCoordinator {
                 }
                 TimerUpdate::Join(member, after) => {
                     let timer = CoordinatorTimer::Join(id.clone(), member);
-                    // The member's heartbeats repeat this request: they must not extend its time.
+                    // Every heartbeat requests this timer again, so a running timer must not be extended.
                     if self.runtime.timers.due(&timer).is_none() {
                         self.set_timer(timer, Some(after), ctx);
                     }
@@ -116,7 +117,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Applies the timer updates of a classic group: `None` cancels a timer.
+    /// Applies a classic group's timer updates, where a duration of `None` cancels the timer.
     pub(super) fn update_classic_timers(
         &mut self,
         id: &GroupId,
@@ -141,7 +142,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Cancels all timers of a group that is deleted, converted to the other protocol, or no longer coordinated here.
+    /// Cancels all timers of a group that has been deleted, migrated to the other protocol or unloaded.
     pub(super) fn cancel_timers(&mut self, id: &GroupId, group: &Group) {
         match group {
             Group::Consumer(group) => group.members().keys().for_each(|member| self.cancel_member_timers(id, member)),
@@ -159,8 +160,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Starts the timers of a partition's groups when they are loaded. Each runs in full: how much of it had passed at the former
-    /// coordinator is not in the log.
+    /// Starts the timers of a partition's groups after loading. Each timer restarts with its full duration, because the log does
+    /// not record the time that elapsed on the previous coordinator.
     pub(super) fn start_timers(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let (mut classic, mut consumer) = (Vec::new(), Vec::new());
         for (id, group) in &self.shard_mut(shard_id).groups {
@@ -177,7 +178,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Deletes offsets older than `offsets.retention.minutes`, and groups that have neither members nor offsets left.
+    /// Deletes the offsets that are older than `offsets.retention.minutes`, and the groups that have no members or offsets left.
     fn expire_offsets(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
         let next = ctx.mono().plus(ctx.config.offsets_retention_check_interval);
         self.runtime.timers.set(CoordinatorTimer::OffsetExpiry, next, ctx.trail());
@@ -203,14 +204,14 @@ impl GroupCoordinator {
             let is_subscribed = |topic: &str| group.is_some_and(|group| group.is_subscribed_to(topic));
             let base = group.map_or(ExpirationBase::SinceCommit, Group::expiration_base);
             let expired = offsets.expired(rule, is_subscribed, base, now, retention);
-            // With a pending member the group is about to be used: it must not be deleted under it.
+            // Do not delete a group that has a pending member, because that member is about to join.
             let is_over = expired.len() == offsets.len() && group.is_none_or(Group::is_abandoned);
             for (named, offset) in expired {
                 let partition = ctx.topics.partition(&named.topic, named.partition);
                 let fact = partition.map(|partition| GroupFact::OffsetExpired { group: id.clone(), partition, offset });
                 tombstones.push((GroupRecord::Offset(id.clone(), named, None), fact));
             }
-            // An empty group is deleted together with its last offset, or now if it has none.
+            // An empty group is deleted along with its last offset, or immediately if it has no offsets.
             if is_over {
                 tombstones.extend(Group::tombstones(id, group).into_iter().map(|record| (record, None)));
                 if let Some((_, fact)) = tombstones.last_mut() {
@@ -221,10 +222,10 @@ impl GroupCoordinator {
         self.write_tombstones(shard_id, tombstones, ctx);
     }
 
-    /// Writes tombstones of offsets and groups, each with the fact to emit when it is committed, in as many batches as
-    /// `max.message.bytes` asks for. If a write fails, the next expiry check finds the rest again.
+    /// Writes offset and group tombstones, splitting them into batches that fit within `max.message.bytes`. Each tombstone can
+    /// carry an event to emit on commit. If a write fails, the next expiry check retries the remaining tombstones.
     ///
-    /// Source: Kafka's `cleanupGroupMetadata`, which is not atomic either.
+    /// Source: Kafka's `cleanupGroupMetadata`, which is also not atomic.
     fn write_tombstones(
         &mut self,
         shard_id: TopicPartition,
@@ -237,7 +238,7 @@ impl GroupCoordinator {
             let (records, facts): (Vec<_>, Vec<_>) = tombstones.drain(..count).unzip();
             let Ok(end) = self.append(shard_id, &records, ctx) else { return };
             let facts: Vec<GroupFact> = facts.into_iter().flatten().collect();
-            // Removed now, not at the commit: a member that joins meanwhile starts a new group.
+            // Remove the group before its tombstone is committed, so that a member that joins in the meantime creates a new group.
             for fact in &facts {
                 if let GroupFact::GroupDeleted { group } = fact {
                     self.shard_mut(shard_id).groups.remove(group);
@@ -247,12 +248,12 @@ impl GroupCoordinator {
         }
     }
 
-    /// Deletes the offsets of a deleted topic: a new topic of the same name must not be read from where the old one was left.
+    /// Deletes the committed offsets of a deleted topic, so that consumers of a recreated topic do not resume from the old offsets.
     pub fn delete_topic_offsets(&mut self, topic: &str, partitions: &[TopicPartition], ctx: &mut CoordinatorContext<'_, '_>) {
         for shard_id in self.loaded_shards(ctx) {
             let mut tombstones = Vec::new();
             for (id, offsets) in &self.shard_mut(shard_id).offsets {
-                // By name, because offsets are stored by the name of the topic.
+                // Match by name, because offsets are keyed by topic name.
                 for (named, _) in offsets.iter().filter(|(named, _)| named.topic == topic) {
                     let deleted = partitions.iter().find(|partition| partition.partition == named.partition);
                     let fact = deleted.map(|partition| GroupFact::OffsetDeleted { group: id.clone(), partition: *partition });

@@ -1,8 +1,6 @@
-//! The part of the cluster's metadata that the group coordinator needs: names, ids and numbers of partitions of all topics.
+//! The group coordinator's view of the cluster metadata, which contains the name, ID and partition count of every topic.
 //!
-//! Invariant: each name has one id, and each id one name; `version` changes with every change.
-//!
-//! Called by: `broker/groups`, which keeps it up to date; `coordinator/group`.
+//! Invariant: topic names and IDs map one-to-one, and every update increments `version`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -17,7 +15,7 @@ pub struct TopicsView {
 }
 
 impl TopicsView {
-    /// Adds a topic, or changes its number of partitions.
+    /// Adds a topic or updates its partition count.
     pub fn put(&mut self, name: &str, topic: TopicId, partitions: u32) {
         self.version += 1;
         if let Some((before, _)) = self.by_name.insert(name.to_owned(), (topic, partitions)) {
@@ -33,13 +31,13 @@ impl TopicsView {
         }
     }
 
-    /// The number of changes so far: an equal version means that no topic has changed.
+    /// Returns the number of updates so far. An unchanged version means that no topic has changed.
     #[must_use]
     pub fn version(&self) -> u64 {
         self.version
     }
 
-    /// The id and the number of partitions of a topic.
+    /// Returns the ID and partition count of the named topic.
     #[must_use]
     pub fn topic(&self, name: &str) -> Option<(TopicId, u32)> {
         self.by_name.get(name).copied()
@@ -50,19 +48,20 @@ impl TopicsView {
         self.names.get(&topic).map(String::as_str)
     }
 
-    /// All topics in the order of their names.
+    /// Returns all topics, sorted by name.
     pub fn all(&self) -> impl Iterator<Item = (&str, TopicId, u32)> {
         self.by_name.iter().map(|(name, (topic, partitions))| (name.as_str(), *topic, *partitions))
     }
 
-    /// The partition with the name of its topic; `None` if the topic does not exist.
+    /// Converts a partition from its topic ID to its topic name. Returns `None` if the topic does not exist.
     #[must_use]
     pub fn named(&self, partition: TopicPartition) -> Option<NamedPartition> {
         let topic = self.name(partition.topic)?.to_owned();
         Some(NamedPartition { topic, partition: partition.partition })
     }
 
-    /// The partition with the id of its topic; `None` if the topic does not exist. The partition itself need not exist.
+    /// Converts a partition from its topic name to its topic ID, without checking the partition index. Returns `None` if the topic
+    /// does not exist.
     #[must_use]
     pub fn partition(&self, topic: &str, partition: PartitionIndex) -> Option<TopicPartition> {
         let (topic, _) = self.topic(topic)?;

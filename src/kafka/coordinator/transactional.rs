@@ -1,9 +1,10 @@
-//! Offsets that are committed with a transaction (KIP-98, KIP-447): they are written at once, and take effect when the transaction's marker
-//! is committed. An abort drops them.
+//! Transactional offset commits (KIP-98, KIP-447). The coordinator appends the offsets immediately but keeps them pending until the
+//! transaction's marker is committed. A commit marker makes the offsets visible, and an abort marker discards them.
 //!
-//! Invariant: while a transaction may still change a group's offset, a consumer that starts to read there waits (`require_stable`).
+//! Invariant: while an open transaction has a pending offset for a partition, a consumer that fetches that offset with
+//! `require_stable` must wait.
 //!
-//! Source: Kafka's `OffsetMetadataManager.commitTransactionalOffset`, `completeTransaction`. Called by: `broker/groups`, `broker/transactions`.
+//! Source: Kafka's `OffsetMetadataManager.commitTransactionalOffset` and `completeTransaction`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -20,21 +21,21 @@ use tribunal_model::ids::{Offset, ProducerId, Step, TopicPartition};
 use tribunal_model::protocol::{NamedPartition, OffsetCommitRequest, TxnOffsetCommitRequest, TxnOffsetCommitResponse};
 use tribunal_model::record::{BatchBuilder, stamp_transactional};
 
-/// An offset that takes effect with its transaction.
+/// An offset that takes effect when its transaction commits.
 #[derive(Clone, Debug)]
 pub(super) struct PendingOffset {
     pub(super) record: GroupRecord,
-    /// Who committed it, if this coordinator accepted it and did not read it from the log.
+    /// The committing member, its epoch and the step of its request, or `None` if the offset was loaded from the log.
     pub(super) by: Option<(MemberId, i32, Step)>,
 }
 
-/// The offsets of open transactions, by producer.
+/// The pending offsets of open transactions, keyed by producer ID.
 pub(super) type PendingOffsets = SortedMap<ProducerId, Vec<PendingOffset>>;
 
 impl GroupCoordinator {
-    /// Writes offsets that belong to a transaction.
+    /// Handles a TxnOffsetCommit request by writing the offsets as part of the producer's transaction.
     ///
-    /// Errors: as for a commit outside of a transaction; `INVALID_PRODUCER_EPOCH` from a producer that was fenced.
+    /// Returns the same errors as a non-transactional commit, and `INVALID_PRODUCER_EPOCH` if the producer has been fenced.
     pub fn commit_in_transaction(
         &mut self,
         request: &TxnOffsetCommitRequest,
@@ -42,17 +43,18 @@ impl GroupCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let shard_id = self.shard_of(&request.group, ctx)?;
-        // KIP-447: the producer of a consumer that has lost its partitions must not commit for them. Before, only the producer's own
-        // fencing kept two instances apart, which needs one `transactional.id` for each input partition.
+        // Since KIP-447, a producer cannot commit offsets on behalf of a consumer that has lost its partitions. Earlier versions
+        // relied on producer fencing alone, which required a separate `transactional.id` for each input partition.
         let is_member = request.epoch >= 0 || !request.member.is_empty() || request.instance.is_some();
         if is_member && ctx.variants.txn_offset_fencing.is_on() {
-            // A producer knows neither member epochs nor the end of a group: for it the generation is old, and it aborts and goes on.
+            // Producers do not understand errors about member epochs or missing groups, so report ILLEGAL_GENERATION, which makes
+            // the producer abort the transaction and continue.
             let as_producer = |code| match code {
                 ErrorCode::StaleMemberEpoch | ErrorCode::GroupIdNotFound => ErrorCode::IllegalGeneration,
                 code => code,
             };
             match self.check_committer(shard_id, &as_plain_commit(request), ctx).map_err(as_producer) {
-                // A rebalance that is not complete does not keep a transaction from its end (`ClassicGroup.validateOffsetCommit`).
+                // An unfinished rebalance does not block a transactional commit (`ClassicGroup.validateOffsetCommit`).
                 Ok(()) | Err(ErrorCode::RebalanceInProgress) => {}
                 Err(code) => return Err(code),
             }
@@ -77,15 +79,16 @@ impl GroupCoordinator {
             batch.append(now, Some(&key), value.as_deref(), &[]);
         }
         let end = ctx.append(shard_id, &stamp_transactional(&batch.build(), request.transaction.producer))?;
-        // At once, not at the commit of the batch: from now on the next owner of the partition has to wait.
+        // Mark the offsets as pending before the batch is committed, because the partition's next owner must start waiting
+        // immediately.
         self.shard_mut(shard_id).pending_offsets.entry(request.transaction.producer.id).or_default().extend(pending);
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.park(shard_id, end, OnCommit::Reply { reply, also: Vec::new() }, ctx);
         Ok(())
     }
 
-    /// The marker of a transaction was appended to a partition of `__consumer_offsets` whose groups are served here; `end` is the
-    /// offset after it.
+    /// Called when a transaction marker has been appended to a loaded partition of `__consumer_offsets`. `end` is the offset after
+    /// the marker.
     pub fn end_transaction(
         &mut self,
         shard_id: TopicPartition,
@@ -97,7 +100,7 @@ impl GroupCoordinator {
         self.park(shard_id, end, OnCommit::Transaction { producer, is_commit }, ctx);
     }
 
-    /// A transaction's marker is committed: its offsets take effect, or are dropped.
+    /// Applies or discards a transaction's pending offsets once its marker is committed.
     pub(super) fn settle_offsets(
         &mut self,
         shard_id: TopicPartition,
@@ -110,20 +113,20 @@ impl GroupCoordinator {
             self.shard_mut(shard_id).apply_offset(&record);
             let GroupRecord::Offset(_, NamedPartition { topic, partition }, _) = &record else { continue };
             let Some(partition) = ctx.topics.partition(topic, *partition) else { continue };
-            // An earlier coordinator accepted it. The log does not have the member.
+            // The member is unknown if a previous coordinator accepted the commit, because the log does not record the member.
             let by = by.unwrap_or((MemberId::default(), -1, Step::NONE));
             ctx.emit(fact_of(&record, partition, by));
         }
     }
 }
 
-/// Whether an open transaction has an offset for this partition of a group.
+/// Returns whether an open transaction has a pending offset for the given group and partition.
 pub(super) fn is_pending(pending: &PendingOffsets, group: &GroupId, partition: &NamedPartition) -> bool {
     let is_it = |record: &GroupRecord| matches!(record, GroupRecord::Offset(of, at, _) if of == group && at == partition);
     pending.values().flatten().any(|pending| is_it(&pending.record))
 }
 
-/// The same commit without its transaction, for the checks that both have.
+/// Converts a transactional commit to a plain commit, so that both kinds can share the same validation.
 fn as_plain_commit(request: &TxnOffsetCommitRequest) -> OffsetCommitRequest {
     OffsetCommitRequest {
         group: request.group.clone(),

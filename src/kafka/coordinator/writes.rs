@@ -1,12 +1,11 @@
-//! What follows the decisions about groups, once they are committed: answers, facts, and offsets that take effect.
+//! The group coordinator's write path. The coordinator appends the records of a decision as one batch to the group's partition of
+//! `__consumer_offsets`, with `acks=all`. Once the batch is committed, the coordinator applies any offsets, emits the related
+//! events and sends the responses. The [`Runtime`](super::runtime::Runtime) loads the partitions and tracks the pending writes.
 //!
-//! The records of a decision are appended as one batch to the group's partition of `__consumer_offsets`, with acks=all. When the
-//! broker stops leading the partition, the coordinator drops its groups and answers what is parked with NOT_COORDINATOR; the next
-//! leader's coordinator rebuilds the groups from the log.
+//! When the broker loses leadership of a partition, the coordinator unloads its groups and fails the pending requests with
+//! NOT_COORDINATOR. The new leader rebuilds the groups from the log.
 //!
-//! Invariant: no client learns of anything that is not committed.
-//!
-//! Called by: `broker/groups`. The [`Runtime`](super::runtime::Runtime) loads, appends and waits.
+//! Invariant: a client never observes uncommitted state.
 
 use super::GroupCoordinator;
 use super::context::CoordinatorContext;
@@ -23,36 +22,36 @@ use tribunal_model::protocol::{JoinGroupResponse, Response};
 use tribunal_model::record::BatchBuilder;
 use tribunal_model::time::Instant;
 
-/// What follows the commit of a write.
+/// The action to perform when a write is committed.
 #[derive(Clone, Debug)]
 pub(super) enum OnCommit {
-    /// Reply, once the writes to these other partitions are committed too.
+    /// Sends the reply once the writes to the other listed partitions are also committed.
     Reply { reply: PendingReply, also: Vec<(TopicPartition, Offset)> },
-    /// The assignment of a classic group, or its new static member, takes effect, and these answers are sent.
+    /// Activates a classic group's new assignment or replaced static member, and sends the listed responses.
     Assignment { group: GroupId, generation: i32, replies: Vec<(ReplyTo, Response)> },
-    /// The offsets and tombstones take effect, the facts are emitted, and the request, if there was one, is answered.
+    /// Applies the offsets and tombstones, emits the events, and responds to the request if there is one.
     Offsets { records: Vec<GroupRecord>, facts: Vec<GroupFact>, reply: Option<PendingReply> },
-    /// The offsets of a transaction take effect, or are dropped.
+    /// Applies or discards a transaction's pending offsets.
     Transaction { producer: ProducerId, is_commit: bool },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum CoordinatorTimer {
-    /// Read the next part of this partition's log.
+    /// Fires when the next chunk of this partition's log should be loaded.
     Load(PartitionIndex),
-    /// A timer of a classic group.
+    /// A timer for a classic group.
     Classic(GroupId, ClassicTimer),
-    /// Session timeout of a member of the consumer protocol.
+    /// The session timeout of a member in a consumer-protocol group.
     Session(GroupId, MemberId),
-    /// A member of the consumer protocol has to have revoked its partitions.
+    /// The deadline for a consumer-protocol member to revoke its partitions.
     Rebalance(GroupId, MemberId),
-    /// A classic member in a group of the consumer protocol has to send JoinGroup.
+    /// The deadline for a classic member of a consumer-protocol group to send JoinGroup.
     Join(GroupId, MemberId),
-    /// A classic member in a group of the consumer protocol has to send SyncGroup.
+    /// The deadline for a classic member of a consumer-protocol group to send SyncGroup.
     Sync(GroupId, MemberId),
-    /// Look for expired offsets.
+    /// Fires when the coordinator should check for expired offsets.
     OffsetExpiry,
-    /// A parked write has to be committed.
+    /// Fires when the write with this ID has not been committed in time.
     Commit(u64),
 }
 
@@ -65,29 +64,29 @@ impl From<RuntimeTimer> for CoordinatorTimer {
     }
 }
 
-/// A decision about a group whose commit is awaited.
+/// A group coordinator write that is waiting to be committed.
 pub(super) type ParkedWrite = runtime::ParkedWrite<OnCommit>;
 
 impl GroupCoordinator {
-    /// When [`GroupCoordinator::handle_deadline`] has to be called next.
+    /// Returns the time at which [`GroupCoordinator::handle_deadline`] must be called next.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.runtime.timers.next_deadline()
     }
 
-    /// The partition of `__consumer_offsets` that stores a group. Source: Kafka's `partitionFor`.
+    /// Returns the partition of `__consumer_offsets` that stores a group (Kafka's `partitionFor`).
     #[must_use]
     pub fn partition_for(group: &str, partitions: u32) -> PartitionIndex {
         tribunal_model::event::offsets_partition(group, partitions)
     }
 
-    /// The broker became leader of a partition of `__consumer_offsets`: starts to load its groups.
+    /// Starts loading the groups in a partition of `__consumer_offsets` after this broker has become its leader.
     pub fn become_leader(&mut self, partition: TopicPartition, epoch: LeaderEpoch, ctx: &mut CoordinatorContext<'_, '_>) {
-        // The same leadership as before: its groups are loaded, or are being loaded.
+        // If the leader epoch is unchanged, the groups are already loaded or loading.
         if self.runtime.coordinates(partition, epoch) {
             return;
         }
-        // Also when this broker led an earlier epoch: in between another one may have led the partition, and written to its log.
+        // Reload even if this broker led an earlier epoch, because another leader may have written to the log in between.
         self.resign(partition, ctx);
         if !self.runtime.begin(partition, epoch, CoordinatorShard::default(), ctx) {
             return;
@@ -99,10 +98,10 @@ impl GroupCoordinator {
         }
     }
 
-    /// The broker no longer leads a partition of `__consumer_offsets`, or not in the same epoch: drops its groups.
+    /// Unloads the groups in a partition of `__consumer_offsets` after its leader or leader epoch has changed.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some((shard, lost)) = self.runtime.release(partition) else { return };
-        // Their requests are refused, so that the clients send them to the new coordinator.
+        // Reject the requests that are waiting for these writes, so that the clients retry on the new coordinator.
         for write in lost {
             self.fail_write(write, ErrorCode::NotCoordinator, ctx);
         }
@@ -115,9 +114,10 @@ impl GroupCoordinator {
         ctx.emit(GroupFact::CoordinatorUnloaded { partition });
     }
 
-    /// The partition of `__consumer_offsets` that stores a group, if its groups are served here.
+    /// Returns the partition of `__consumer_offsets` that stores a group, provided that this broker serves it.
     ///
-    /// Errors: INVALID_GROUP_ID, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
+    /// Fails with INVALID_GROUP_ID if the group ID is empty. Fails with COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or
+    /// COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition.
     pub(super) fn shard_of(&self, group: &GroupId, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
         if group.is_empty() {
             return Err(ErrorCode::InvalidGroupId);
@@ -127,20 +127,21 @@ impl GroupCoordinator {
         self.runtime.serves(partition).map(|()| TopicPartition::new(topic, partition))
     }
 
-    /// Whether a partition's groups are served here.
+    /// Returns whether this broker has loaded the partition and serves its groups.
     #[must_use]
     pub fn is_loaded(&self, shard_id: TopicPartition) -> bool {
         self.runtime.serves(shard_id.partition).is_ok()
     }
 
-    /// The shard that [`GroupCoordinator::shard_of`] found in the same turn.
+    /// Returns a shard that [`GroupCoordinator::shard_of`] found earlier in the same step.
     pub(super) fn shard_mut(&mut self, shard_id: TopicPartition) -> &mut CoordinatorShard {
-        self.runtime.shards.get_mut(&shard_id.partition).expect("shard_of found this shard in the same turn")
+        self.runtime.shards.get_mut(&shard_id.partition).expect("shard_of found this shard earlier in the same step")
     }
 
-    /// Appends records as one batch, which is written whole or not at all. Returns the offset after them.
+    /// Appends records as one atomic batch and returns the offset after the batch.
     ///
-    /// Errors: NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE, UNKNOWN_SERVER_ERROR; then nothing is written.
+    /// If the append fails, nothing is written, and the error is NOT_COORDINATOR, COORDINATOR_NOT_AVAILABLE or
+    /// UNKNOWN_SERVER_ERROR.
     pub(super) fn append(
         &mut self,
         shard_id: TopicPartition,
@@ -150,8 +151,8 @@ impl GroupCoordinator {
         runtime::append(shard_id, records.iter().map(GroupRecord::encode), ctx)
     }
 
-    /// How many of these records fit into one batch by `max.message.bytes`. At least 1, so that a caller makes progress: a
-    /// record that is too large by itself is refused when it is appended.
+    /// Returns how many of the records fit in one batch of at most `max.message.bytes`. The result is at least 1 so that the caller
+    /// makes progress, and a single oversized record is rejected when it is appended.
     pub(super) fn count_that_fits<'r>(
         &self,
         shard_id: TopicPartition,
@@ -169,7 +170,8 @@ impl GroupCoordinator {
         fits.count().max(1)
     }
 
-    /// Does what follows a write once all below `end` is committed: at once if the partition has a single replica.
+    /// Performs `on_commit` once all records below `end` are committed, which happens immediately if the partition has a single
+    /// replica.
     pub(super) fn park(
         &mut self,
         shard_id: TopicPartition,
@@ -181,12 +183,12 @@ impl GroupCoordinator {
         self.complete_committed_writes(shard_id, ctx);
     }
 
-    /// Does what follows the writes that are committed. To be called when the high watermark of a partition of
-    /// `__consumer_offsets` advanced.
+    /// Completes the writes that have been committed. The broker must call this method whenever the high watermark of a
+    /// `__consumer_offsets` partition advances.
     pub fn complete_committed_writes(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(high_watermark) = ctx.partitions.get(shard_id).map(crate::replica::Partition::high_watermark) else { return };
         for number in self.runtime.committed(shard_id, high_watermark) {
-            // Completing a write may complete others.
+            // Completing one write may also complete later writes in this list.
             if let Some(write) = self.runtime.take_committed(number, ctx) {
                 self.complete_write(write, ctx);
             }
@@ -196,8 +198,8 @@ impl GroupCoordinator {
         }
     }
 
-    /// Replies when everything is committed that the answer may rest on, which includes other requests' writes: at once if the
-    /// whole log is committed.
+    /// Sends a response once the entire current log is committed, because the response may depend on writes from other requests. If
+    /// the log is already committed, the response is sent immediately.
     pub(super) fn reply_when_committed(
         &mut self,
         shard_id: TopicPartition,
@@ -211,7 +213,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// A write was not committed in `offsets.commit.timeout.ms`: refuses its request with COORDINATOR_NOT_AVAILABLE.
+    /// Fails a request with COORDINATOR_NOT_AVAILABLE because its write was not committed within `offsets.commit.timeout.ms`.
     pub(super) fn time_out_write(&mut self, number: u64, mut write: ParkedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
         let code = ErrorCode::CoordinatorNotAvailable;
         if let OnCommit::Offsets { reply, .. } = &mut write.on_commit {
@@ -219,10 +221,10 @@ impl GroupCoordinator {
                 ctx.resume(write.trail);
                 ctx.reply(reply.reply_to, reply.request.refused(code));
             }
-            // The records are in the log all the same: if they are committed later, the offsets take effect.
+            // The records remain in the log, so the offsets still take effect if the records are committed later.
             self.runtime.writes.insert(number, write);
         } else if matches!(write.on_commit, OnCommit::Transaction { .. }) {
-            // So is the marker, and until it is committed the transaction's offsets stay undecided.
+            // The marker remains in the log, and the transaction's offsets stay pending until the marker is committed.
             self.runtime.writes.insert(number, write);
         } else {
             self.fail_write(write, code, ctx);
@@ -231,7 +233,7 @@ impl GroupCoordinator {
 
     fn complete_write(&mut self, write: ParkedWrite, ctx: &mut CoordinatorContext<'_, '_>) {
         match write.on_commit {
-            // The writes may be in several partitions: the reply waits for one after the other.
+            // If the writes span several partitions, the reply waits for each partition in turn.
             OnCommit::Reply { reply, mut also } => match also.pop() {
                 Some((shard_id, end)) => self.park(shard_id, end, OnCommit::Reply { reply, also }, ctx),
                 None => ctx.reply(reply.reply_to, reply.response),
@@ -243,7 +245,7 @@ impl GroupCoordinator {
                 self.assignment_written(write.partition, &group, generation, Ok(()), ctx);
             }
             OnCommit::Offsets { records, facts, reply } => {
-                // Before the answer: a client that fetches offsets next has to see its own commit.
+                // Apply the offsets before responding, so that a client's next OffsetFetch sees its own commit.
                 for record in &records {
                     let shard = self.shard_mut(write.partition);
                     shard.apply_offset(record);
@@ -260,7 +262,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Refuses the requests of a write that failed, or that the next leader may truncate.
+    /// Rejects the requests that are waiting for a write that has failed or that the next leader may truncate.
     pub(super) fn fail_write(&mut self, write: ParkedWrite, code: ErrorCode, ctx: &mut CoordinatorContext<'_, '_>) {
         ctx.resume(write.trail);
         match write.on_commit {
@@ -276,13 +278,13 @@ impl GroupCoordinator {
                     ctx.reply(reply.reply_to, reply.request.refused(code));
                 }
             }
-            // The next coordinator reads the marker from the log, if it is still there.
+            // The next coordinator replays the marker if it is still in the log.
             OnCommit::Transaction { .. } => {}
         }
     }
 
-    /// Reads the next part of a partition's log, and serves its groups when all of it is read and committed. If the log cannot be
-    /// read, this broker answers NOT_COORDINATOR for them, as Kafka's coordinator in the state FAILED.
+    /// Loads the next chunk of a partition's log, and starts serving its groups once the whole log is replayed and committed. If
+    /// the log is unreadable, the broker returns NOT_COORDINATOR for those groups, like a Kafka coordinator in the FAILED state.
     pub(super) fn load(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(shard_id, ctx) {
             Loaded::Partly => return,
@@ -307,15 +309,15 @@ impl GroupCoordinator {
         }
     }
 
-    /// An id for a member that has none. The process and its incarnation are part of it, so that no two coordinators, nor one
-    /// before and after a restart, give the same id to two members.
+    /// Generates an ID for a new member. The ID includes the broker and its incarnation, so that it is unique across coordinators
+    /// and restarts.
     pub(super) fn generate_member_id(&mut self, client: &str, cx: &Context<'_>) -> MemberId {
         self.next_member += 1;
         std::sync::Arc::new(format!("{client}-{}.{}.{}", cx.process(), cx.incarnation().0, self.next_member))
     }
 }
 
-/// Turns the answer to a JoinGroup into a refusal; other answers stay as they are.
+/// Converts a JoinGroup response into an error response, and returns any other response unchanged.
 fn refused_join(response: Response, code: ErrorCode) -> Response {
     if let Response::JoinGroup(answer) = response {
         return JoinGroupResponse { error: Some(code), generation: -1, members: Vec::new(), ..answer }.into();

@@ -1,26 +1,29 @@
-//! How many partitions of each topic a member gets if the members' subscriptions differ: a minimum-cost flow.
+//! Computes how many partitions of each topic each member receives when the members have different subscriptions.
 //!
-//! A unit of flow is a partition that goes from its topic to a member. Its cost is first what it adds to the sum of the squared
-//! loads (which is least when they are as equal as the subscriptions allow), then 1 if it leaves the member that had it.
+//! The computation is a minimum-cost flow problem in which each unit of flow assigns one partition of a topic to a member. The
+//! primary cost is the sum of the squared member loads, which is lowest when the loads are as even as the subscriptions allow. The
+//! secondary cost is 1 for each partition that leaves its previous owner. The algorithm applies cycles of reassignments for as long
+//! as they reduce the cost.
 //!
-//! Invariant: as long as a cycle of reassignments reduces the cost, it is applied. Without one no assignment is better balanced,
-//! and none that is as balanced moves fewer partitions. [`WORK_MAX`] limits the search; the result is then still valid, and no
-//! single reassignment improves it.
+//! Invariant: once no such cycle remains, the assignment is optimally balanced, and no equally balanced assignment moves fewer
+//! partitions. If the search stops early at [`WORK_MAX`], the result is still valid and cannot be improved by moving a single
+//! partition.
 //!
-//! Called by: `coordinator/assignor/uniform`. Source: cycle cancelling, Ahuja, Magnanti and Orlin, *Network Flows* (1993), sections
-//! 9.6 and 14.4 (convex costs).
+//! Source: the cycle-canceling algorithm in Ahuja, Magnanti and Orlin, *Network Flows* (1993), sections 9.6 and 14.4 (convex
+//! costs).
 
 use tribunal_model::sorted::SortedMap;
 
 use super::AssignmentSpec;
 use tribunal_model::ids::{TopicId, TopicPartition};
 
-/// How many edges may be examined for one assignment: more than any group of a hundred members needs.
+/// The maximum number of edges to examine for one assignment, which is more than any group of 100 members needs.
 const WORK_MAX: usize = 10_000_000;
-/// The cost of imbalance, greater than that of all moves together: balance comes first.
+/// The cost weight of imbalance. The weight exceeds the combined cost of all partition moves, so balance always takes priority.
 const BALANCE: i64 = 1 << 24;
 
-/// The counts of each member in the order of the spec, given the partitions that each has and still subscribes to.
+/// Returns each member's partition count per topic, in the member order of `spec`. `owned` lists the partitions that each member
+/// currently owns and still subscribes to.
 pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Vec<SortedMap<TopicId, u32>> {
     let mut flow = Flow::of(spec, owned);
     flow.assign_free();
@@ -29,20 +32,20 @@ pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Ve
     flow.counts()
 }
 
-/// A member and a topic that it subscribes to.
+/// A member paired with one of its subscribed topics.
 #[derive(Clone, Copy)]
 struct MemberTopic {
     member: usize,
     topic: usize,
-    /// How many partitions of the topic it had.
+    /// The number of the topic's partitions that the member previously owned.
     owned: u32,
-    /// How many it gets.
+    /// The number of the topic's partitions that the member receives.
     count: u32,
 }
 
 struct Flow {
     pairs: Vec<MemberTopic>,
-    /// For each topic its id, its entries in `pairs`, and the number of its partitions that are not assigned yet.
+    /// For each topic, the topic ID, the indices of its entries in `pairs`, and the number of unassigned partitions.
     topics: Vec<(TopicId, Vec<usize>, u32)>,
     loads: Vec<u32>,
 }
@@ -75,37 +78,37 @@ impl Flow {
     }
 
     fn load_mut(&mut self, member: usize) -> &mut u32 {
-        self.loads.get_mut(member).expect("members are counted once, when the flow is made")
+        self.loads.get_mut(member).expect("the flow has a load entry for every member")
     }
 
     fn load(&self, member: usize) -> u32 {
-        self.loads.get(member).copied().expect("members are counted once, when the flow is made")
+        self.loads.get(member).copied().expect("the flow has a load entry for every member")
     }
 
     fn pair(&self, index: usize) -> MemberTopic {
-        self.pairs.get(index).copied().expect("indices of pairs come from the list itself")
+        self.pairs.get(index).copied().expect("the pair index is in range")
     }
 
     fn give(&mut self, index: usize) {
-        let pair = self.pairs.get_mut(index).expect("indices of pairs come from the list itself");
+        let pair = self.pairs.get_mut(index).expect("the pair index is in range");
         pair.count += 1;
         let member = pair.member;
         *self.load_mut(member) += 1;
     }
 
     fn take(&mut self, index: usize) {
-        let pair = self.pairs.get_mut(index).expect("indices of pairs come from the list itself");
+        let pair = self.pairs.get_mut(index).expect("the pair index is in range");
         pair.count -= 1;
         let member = pair.member;
         *self.load_mut(member) -= 1;
     }
 
-    /// Gives each free partition to the subscriber with the least load, beginning with the topics that have fewest subscribers.
+    /// Assigns each unowned partition to the least loaded subscriber of its topic.
     fn assign_free(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
         let mut order: Vec<&mut (TopicId, Vec<usize>, u32)> = topics.iter_mut().collect();
-        // Topics with few subscribers come first: later these members may have been filled with partitions that others could have
-        // got.
+        // Start with the topics that have the fewest subscribers, before those subscribers fill up with partitions that other
+        // members could take.
         order.sort_by_key(|(_, pairs, _)| pairs.len());
         for (_, pairs, free) in order {
             for _ in 0..std::mem::take(free) {
@@ -116,7 +119,7 @@ impl Flow {
         self.topics = topics;
     }
 
-    /// Moves single partitions between members whose loads differ by two or more, as long as there are any.
+    /// Repeatedly moves single partitions between members whose loads differ by two or more.
     fn balance_by_single_moves(&mut self) {
         let topics = std::mem::take(&mut self.topics);
         let mut has_moved = true;
@@ -137,7 +140,7 @@ impl Flow {
         let load = |index: &usize| self.load(self.pair(*index).member);
         let from = pairs.iter().copied().filter(|index| self.pair(*index).count > 0).max_by_key(load)?;
         let to = pairs.iter().copied().min_by_key(load)?;
-        // With a difference of one, a move would only exchange the two loads.
+        // If the loads differ by only one, moving a partition would merely swap the two loads.
         (load(&from) >= load(&to) + 2).then_some((from, to))
     }
 
@@ -167,23 +170,25 @@ impl Flow {
     }
 }
 
-/// An edge of the residual graph: one partition may move along it. The numbers are indices of pairs, and of members.
+/// An edge of the residual graph, along which one partition can move. `Gives` and `Gets` hold a pair index, while `Gains` and
+/// `Loses` hold a member index.
 #[derive(Clone, Copy)]
 enum ResidualEdge {
-    /// From a member to a topic.
+    /// An edge from a member to a topic, on which the member releases a partition.
     Gives(usize),
-    /// From a topic to a member.
+    /// An edge from a topic to a member, on which the member receives a partition.
     Gets(usize),
-    /// A member ends with one more: from it to the sink.
+    /// An edge from a member to the sink, which increases the member's load by one.
     Gains(usize),
-    /// A member ends with one less: from the sink to it.
+    /// An edge from the sink to a member, which decreases the member's load by one.
     Loses(usize),
 }
 
-/// Bellman-Ford from all nodes at once; a cycle among the parents has negative cost.
+/// A Bellman-Ford search that starts from all nodes simultaneously. Any cycle in the resulting parent pointers has negative cost.
 struct Search<'a> {
     flow: &'a Flow,
-    /// By node (the members, then the topics, then the sink): the least cost so far, and the last edge of that path.
+    /// The lowest known cost of each node and the last edge on that path. The member nodes come first, followed by the topic nodes
+    /// and the sink.
     nodes: Vec<(i64, Option<ResidualEdge>)>,
 }
 
@@ -196,15 +201,15 @@ impl<'a> Search<'a> {
         loop {
             let mut has_relaxed = false;
             for (index, pair) in self.flow.pairs.iter().enumerate() {
-                // A member that has no more than it had gives up one of those: a move. One that has less gets one of them back: a
-                // move is undone.
+                // Releasing a previously owned partition counts as a move and costs 1. Regaining a previously owned partition
+                // undoes a move and costs -1.
                 if pair.count > 0 {
                     has_relaxed |= self.relax(ResidualEdge::Gives(index), i64::from(pair.count <= pair.owned));
                 }
                 has_relaxed |= self.relax(ResidualEdge::Gets(index), -i64::from(pair.count < pair.owned));
             }
             for (member, load) in self.flow.loads.iter().enumerate() {
-                // The sum of the squares grows by (load + 1)² - load², or shrinks by load² - (load - 1)².
+                // The sum of squared loads grows by (load + 1)² - load² or shrinks by load² - (load - 1)².
                 has_relaxed |= self.relax(ResidualEdge::Gains(member), BALANCE * (2 * i64::from(*load) + 1));
                 if *load > 0 {
                     has_relaxed |= self.relax(ResidualEdge::Loses(member), -BALANCE * (2 * i64::from(*load) - 1));
@@ -249,7 +254,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Follows the parents from every node; visits each node once.
+    /// Searches for a cycle by following the parent pointers from every node, visiting each node once.
     fn cycle_of_parents(&self) -> Option<Vec<ResidualEdge>> {
         let mut seen_from = vec![usize::MAX; self.nodes.len()];
         for start in 0..self.nodes.len() {
@@ -259,7 +264,7 @@ impl<'a> Search<'a> {
                 if *seen == start {
                     return Some(self.cycle_through(node));
                 }
-                // Reached from an earlier start, which found no cycle here.
+                // An earlier traversal already visited this node without finding a cycle.
                 if *seen != usize::MAX {
                     break;
                 }

@@ -1,13 +1,17 @@
-//! The server-side assignors (KIP-848), which compute the target assignment of a group of the consumer protocol.
+//! The server-side assignors of the consumer group protocol (KIP-848).
 //!
-//! Invariant: every partition of a subscribed topic is assigned to exactly one of the topic's subscribers. Assignors are pure: the
-//! same members, topics and former assignment give the same assignment.
+//! When the group epoch increases, the coordinator runs an assignor to compute the group's new target assignment. The assignor
+//! receives each member's subscription and previous assignment, along with the partition count of each topic. Members can request
+//! an assignor with `group.remote.assignor`, and the coordinator uses the assignor with the most votes.
 //!
-//! Called by: `coordinator/group/consumer`. Source: KIP-848; Kafka's `UniformAssignor` and `RangeAssignor`.
+//! Invariant: every partition of a subscribed topic is assigned to exactly one of the topic's subscribers. Assignors are pure
+//! functions, so the same members, topics and previous assignment always produce the same result.
 //!
-//! Not modelled: racks; custom assignors (a class name in `group.consumer.assignors`).
+//! Source: Kafka's `UniformAssignor` and `RangeAssignor`; KIP-848.
 //!
-//! Tests: a situation in `tests/machines/golden/consumer_group/range_and_uniform.script`; laws in
+//! This module does not model rack-aware assignment or custom assignors (class names in `group.consumer.assignors`).
+//!
+//! Tests: the golden script `tests/machines/golden/consumer_group/range_and_uniform.script`; property tests in
 //! `tests/machines/properties/assignor.rs`.
 
 mod balance;
@@ -22,14 +26,14 @@ use tribunal_model::ids::{TopicId, TopicPartition};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
-    /// Balances the partitions of all topics together, and moves as few as possible.
+    /// Balances the partitions of all topics together while moving as few partitions as possible.
     Uniform,
-    /// Balances each topic by itself, so that a member gets the same partition numbers of each topic (co-partitioning).
+    /// Balances each topic separately, so that a member receives the same partition numbers from every topic (co-partitioning).
     Range,
 }
 
 impl Assignor {
-    /// The assignor of this name, as `group.consumer.assignors` and `group.remote.assignor` spell it.
+    /// Returns the assignor with the given name, as used in `group.consumer.assignors` and `group.remote.assignor`.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         match name {
@@ -47,19 +51,20 @@ impl Assignor {
         }
     }
 
-    /// The assignor that most members prefer. Ties, and groups without preferences, go to the first in `configured`.
+    /// Returns the assignor that the most members prefer. If there is a tie or no member has a preference, the order of
+    /// `configured` decides.
     #[must_use]
     pub fn most_preferred<'a>(configured: &Names, preferred: impl Iterator<Item = Option<&'a str>>) -> Self {
         let mut votes: SortedMap<&str, usize> = SortedMap::new();
         for name in preferred.flatten() {
             *votes.entry(name).or_default() += 1;
         }
-        // `max_by_key` returns the last of equal ones: in reverse order that is the first configured.
+        // `max_by_key` returns the last of several equal elements, so iterate in reverse to prefer the first configured assignor.
         let known = configured.0.iter().rev().filter_map(|name| Self::named(name));
         known.max_by_key(|assignor| votes.get(assignor.name()).copied()).unwrap_or(Self::Uniform)
     }
 
-    /// Computes the assignment: the partitions of each member, in order, in the order of `spec.members`.
+    /// Computes a sorted list of partitions for each member, in the order of `spec.members`.
     #[must_use]
     pub fn assign(self, spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
         match self {
@@ -71,24 +76,24 @@ impl Assignor {
 
 #[derive(Clone, Debug, Default)]
 pub struct AssignmentSpec {
-    /// The members in the order of their ids.
+    /// The group's members, sorted by member ID.
     pub members: Vec<MemberSpec>,
-    /// The number of partitions of each topic. A topic that is missing is not assigned.
+    /// The partition count of each topic. Topics that are not in this map are not assigned.
     pub topics: SortedMap<TopicId, u32>,
 }
 
-/// A member, as the input of an assignor.
+/// An assignor's view of a group member.
 #[derive(Clone, Debug, Default)]
 pub struct MemberSpec {
     pub member: MemberId,
-    /// The topics it subscribes to, in order, each once.
+    /// The member's subscribed topics, sorted and without duplicates.
     pub topics: Vec<TopicId>,
-    /// Its partitions in the former assignment, in order.
+    /// The member's partitions in the previous assignment, in sorted order.
     pub owned: Vec<TopicPartition>,
 }
 
 impl AssignmentSpec {
-    /// Whether all members subscribe to the same topics.
+    /// Returns whether all members subscribe to the same topics.
     fn is_homogeneous(&self) -> bool {
         self.members.windows(2).all(|pair| match pair {
             [left, right] => left.topics == right.topics,
@@ -96,7 +101,7 @@ impl AssignmentSpec {
         })
     }
 
-    /// The existing topics with subscribers: the number of partitions, and the subscribers as indices into `members`.
+    /// Maps each existing subscribed topic to its partition count and its subscribers, given as indices into `members`.
     fn subscribed_topics(&self) -> SortedMap<TopicId, (u32, Vec<usize>)> {
         let mut subscribed: SortedMap<TopicId, (u32, Vec<usize>)> = SortedMap::new();
         for (index, member) in self.members.iter().enumerate() {

@@ -1,18 +1,19 @@
-//! The assignor `range`: divides each topic by itself into ranges of partitions, and keeps what members have.
+//! The server-side `range` assignor, which divides each topic separately into ranges of partitions. Members keep their existing
+//! partitions where possible.
 //!
-//! Invariant: two subscribers of a topic differ by at most one partition of it. If all members subscribe to the same topics, with
-//! the same number of partitions, a new group gets the same partition numbers of each topic at a member (co-partitioning).
+//! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. In a new group whose members all
+//! subscribe to the same equally sized topics, each member receives the same partition numbers from every topic (co-partitioning).
 //!
-//! Called by: `coordinator/assignor`. Source: KIP-848, Kafka's server-side `RangeAssignor`.
+//! Source: Kafka's server-side `RangeAssignor`; KIP-848.
 //!
-//! Kafka differs: it takes the members in the order of a hash table; here they are in the order of their ids.
+//! Kafka differs: it iterates over the members in hash table order, whereas the simulator sorts them by member ID.
 
 use tribunal_model::sorted::SortedSet;
 
 use super::AssignmentSpec;
 use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 
-/// See [`super::Assignor::assign`].
+/// Implements [`super::Assignor::assign`] for the `range` assignor.
 pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
     let mut plan = vec![Vec::new(); spec.members.len()];
     for (topic, (count, members)) in spec.subscribed_topics() {
@@ -24,16 +25,17 @@ pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
     plan
 }
 
-/// A topic: its number of partitions, and its subscribers as indices into the members.
+/// A topic's partition count and its subscribers, given as member indices.
 #[derive(Clone, Copy)]
 struct SubscribedTopic<'a> {
     count: u32,
     members: &'a [usize],
 }
 
-/// Each subscriber keeps what it has, up to its quota. The rest is given, in order, to those that are below theirs.
+/// Assigns the partitions of one topic. Each subscriber keeps its existing partitions up to its quota, and the remaining partitions
+/// go in order to the subscribers below their quota.
 fn assign_topic(spec: &AssignmentSpec, topic: TopicId, shared: SubscribedTopic<'_>, plan: &mut [Vec<TopicPartition>]) {
-    let readers = u32::try_from(shared.members.len()).expect("a group's size is a u32 (group.consumer.max.size)");
+    let readers = u32::try_from(shared.members.len()).expect("the group size fits in a u32 (group.consumer.max.size)");
     let quota = shared.count.checked_div(readers).expect("a subscribed topic has a subscriber");
     let mut extras = shared.count % readers;
     let mut free: SortedSet<PartitionIndex> = (0..shared.count).map(PartitionIndex).collect();
@@ -42,7 +44,7 @@ fn assign_topic(spec: &AssignmentSpec, topic: TopicId, shared: SubscribedTopic<'
         let (Some(member), Some(share)) = (spec.members.get(index), plan.get_mut(index)) else { continue };
         let mut kept = 0;
         for owned in member.owned.iter().filter(|owned| owned.topic == topic && free.contains(&owned.partition)) {
-            // A member that has more than its quota keeps one more, as long as there are extras: so they cause no move.
+            // To avoid moving partitions, give the extra slots to members that already own more than the quota.
             if kept < quota || (kept == quota && extras > 0) {
                 kept += 1;
                 share.push(*owned);

@@ -1,20 +1,21 @@
-//! The assignor `uniform`, Kafka's default: balances the partitions of all topics together, and moves as few as possible.
+//! The `uniform` assignor, which is Kafka's default server-side assignor. The assignor balances the partitions of all topics
+//! together while moving as few partitions as possible.
 //!
-//! Invariant: if all members subscribe to the same topics, they differ by at most one partition, and no assignment that is as
-//! balanced moves fewer partitions. Otherwise no reassignment, of one partition or of a chain of them, improves the balance
-//! (`balance`, where a limit applies to the largest of such groups).
+//! Invariant: if all members subscribe to the same topics, their partition counts differ by at most one, and no equally balanced
+//! assignment moves fewer partitions. With different subscriptions, no single move or chain of moves can improve the balance,
+//! unless the group is large enough to reach the search limit in `balance`.
 //!
-//! Called by: `coordinator/assignor`. Source: KIP-848, Kafka's `UniformAssignor`.
+//! Source: Kafka's `UniformAssignor`; KIP-848.
 //!
-//! Kafka differs: for members with different subscriptions it reassigns one partition at a time until nothing improves; here
-//! chains are considered too, so that the result is never less balanced than Kafka's.
+//! Kafka differs: for members with different subscriptions, it moves one partition at a time until the balance stops improving. The
+//! simulator also considers chains of moves, so its result is never less balanced than Kafka's.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::{AssignmentSpec, balance};
 use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 
-/// See [`super::Assignor::assign`].
+/// Implements [`super::Assignor::assign`] for the `uniform` assignor.
 pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
     let mut free = Free::of(spec);
     let owned = retained(spec, &mut free);
@@ -30,7 +31,7 @@ pub(super) fn assign(spec: &AssignmentSpec) -> Vec<Vec<TopicPartition>> {
     plan
 }
 
-/// The partitions that are not assigned yet.
+/// The partitions that have not been assigned yet.
 struct Free(SortedMap<TopicId, SortedSet<PartitionIndex>>);
 
 impl Free {
@@ -56,8 +57,8 @@ impl Free {
     }
 }
 
-/// The partitions that each member has and still subscribes to, which are removed from `free`. One that two members claim goes to
-/// the first.
+/// Returns the partitions that each member owns and still subscribes to, and removes them from `free`. If two members claim a
+/// partition, the first member keeps it.
 fn retained(spec: &AssignmentSpec, free: &mut Free) -> Vec<Vec<TopicPartition>> {
     let mut owned = Vec::with_capacity(spec.members.len());
     for member in &spec.members {
@@ -67,14 +68,14 @@ fn retained(spec: &AssignmentSpec, free: &mut Free) -> Vec<Vec<TopicPartition>> 
     owned
 }
 
-/// For members with equal subscriptions: those above their quota give up partitions, and those below it get them.
+/// Balances members with identical subscriptions by moving partitions from members above the quota to members below the quota.
 fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut free: Free) -> Vec<Vec<TopicPartition>> {
     let total = free.len() + owned.iter().map(Vec::len).sum::<usize>();
     let Some(quota) = total.checked_div(owned.len()) else { return owned };
     let mut extras = total % owned.len();
     let mut has_extra = vec![false; owned.len()];
     for (share, has_extra) in owned.iter_mut().zip(&mut has_extra) {
-        // The extra partitions stay with members that have more than the quota: so they cause no move.
+        // To avoid moving partitions, give the extra slots to members that already own more than the quota.
         if share.len() > quota && extras > 0 {
             extras -= 1;
             *has_extra = true;
@@ -95,7 +96,8 @@ fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut free: Free) -> Vec<Ve
     owned
 }
 
-/// Turns counts into partitions: of each topic a member keeps what it has, up to its count, and gets free partitions for the rest.
+/// Converts per-topic counts into concrete partitions. Each member keeps its existing partitions up to its count, and unassigned
+/// partitions make up the difference.
 fn assign_by_counts(
     owned: Vec<Vec<TopicPartition>>,
     counts: &[SortedMap<TopicId, u32>],
@@ -118,7 +120,7 @@ fn assign_by_counts(
         for (topic, missing) in missing {
             let free = free.0.entry(topic).or_default();
             for _ in 0..missing {
-                let next = free.pop_first().expect("the counts of a topic add up to its partitions");
+                let next = free.pop_first().expect("the counts for a topic add up to its partition count");
                 share.push(TopicPartition::new(topic, next));
             }
         }

@@ -1,7 +1,12 @@
-//! The two group protocols. Each decides about the requests of its groups; writing and answering is the caller's part.
+//! The two protocols that a group coordinator uses to divide partitions among the members of a consumer group.
 //!
-//! Tests: situations in `tests/machines/golden/groups`, `tests/machines/golden/consumer_group`; laws in
-//! `tests/machines/properties/groups.rs`, `tests/machines/properties/consumer_group.rs`.
+//! In the [`classic`] protocol, all members rejoin during a rebalance and one member, the group leader, computes the assignment. In
+//! the [`consumer`] protocol (KIP-848), the coordinator computes the assignment and reconciles each member incrementally through
+//! heartbeats. Both implementations only decide how to handle a request. The caller writes the resulting records and sends the
+//! responses.
+//!
+//! Tests: golden scripts in `tests/machines/golden/groups` and `tests/machines/golden/consumer_group`; property tests in
+//! `tests/machines/properties/groups.rs` and `tests/machines/properties/consumer_group.rs`.
 
 pub mod classic;
 pub mod consumer;

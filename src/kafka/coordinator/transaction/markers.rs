@@ -1,10 +1,10 @@
-//! Carries out a decision: every partition of the transaction gets a marker from its leader. When all have one, that is written, and
-//! the next transaction may begin.
+//! Writes the markers that complete a transaction. Once the commit or abort decision is durable, the coordinator asks the leader of
+//! each partition in the transaction to append a marker. When all markers are written, the coordinator records the transaction as
+//! complete, and the producer's next transaction can begin.
 //!
-//! Invariant: a transaction is complete when every partition that still exists has its marker.
+//! Invariant: a transaction is complete only when every partition that still exists has its marker.
 //!
-//! Source: Kafka's `TransactionMarkerChannelManager`, `TransactionMarkerRequestCompletionHandler`. Called by: `runtime`; the broker,
-//! for the answers.
+//! Source: Kafka's `TransactionMarkerChannelManager` and `TransactionMarkerRequestCompletionHandler`.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -17,19 +17,20 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, TopicPartition};
 use tribunal_model::protocol::TransactionMarker;
 use tribunal_model::time::Duration;
 
-/// The wait before markers are sent again.
+/// The backoff before failed markers are resent.
 ///
-/// Kafka differs: it sends refused ones again at once, and so hundreds of times while its metadata is behind that of the leader.
+/// Kafka differs: it resends rejected markers immediately, which can cause hundreds of retries while the coordinator's metadata
+/// lags behind the leader's.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
-/// The markers of a transaction that are missing.
+/// The markers that a transaction is still waiting for.
 #[derive(Clone, Debug)]
 pub(super) struct AwaitedMarkers {
     /// The leader epoch in which this broker coordinates the transaction.
     epoch: LeaderEpoch,
     shard: TopicPartition,
     missing: SortedSet<TopicPartition>,
-    /// The partitions for which no request is in flight.
+    /// The partitions that need a marker and have no request in flight.
     unsent: SortedSet<TopicPartition>,
 }
 
@@ -40,7 +41,7 @@ impl AwaitedMarkers {
 }
 
 impl TransactionCoordinator {
-    /// The end of a transaction is decided and committed: asks for the markers.
+    /// Starts sending the markers for a transaction whose commit or abort decision has been committed.
     pub(super) fn begin_markers(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(epoch) = self.runtime.shards.get(&shard.partition).map(|shard| shard.epoch) else { return };
         let Some(now) = self.entry(shard, id).and_then(|entry| entry.now.as_ref()) else { return };
@@ -49,13 +50,13 @@ impl TransactionCoordinator {
         self.send_markers(id, ctx);
     }
 
-    /// Sends the markers for which no request is in flight, or writes that all are there.
+    /// Sends the markers that are not already in flight, or completes the transaction if no markers are missing.
     pub(super) fn send_markers(&mut self, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(awaited) = self.awaited.get_mut(id) else { return };
         let mut by_leader: SortedMap<BrokerId, Vec<TopicPartition>> = SortedMap::new();
         for partition in std::mem::take(&mut awaited.unsent) {
             match ctx.image.partition(partition) {
-                // Its topic was deleted.
+                // A partition whose topic was deleted needs no marker.
                 None => {
                     awaited.missing.remove(&partition);
                 }
@@ -93,7 +94,7 @@ impl TransactionCoordinator {
         self.runtime.timers.set(TransactionTimer::Markers(id.clone()), ctx.mono().plus(RETRY_AFTER), ctx.trail());
     }
 
-    /// Handles the answer to a marker. Without an answer every partition has the error of the lost connection.
+    /// Handles a WriteTxnMarkers response. If the connection was lost, `results` contains the connection error for every partition.
     pub fn handle_marker_answer(
         &mut self,
         sent: &MarkerToSend,
@@ -102,8 +103,9 @@ impl TransactionCoordinator {
     ) {
         let Some(awaited) = self.awaited.get_mut(&sent.id) else { return };
         if awaited.epoch != sent.epoch {
-            // KAFKA-16352: the answer is to a marker from an earlier term of this coordinator, and says nothing about the present
-            // ones. Kafka used to end its waiting for those, too, and the transaction stayed in its prepared state.
+            // This response belongs to an earlier coordinator epoch and does not apply to the current markers. Before the fix for
+            // KAFKA-16352, Kafka also stopped waiting for the current markers, which left the transaction stuck in its prepared
+            // state.
             if !ctx.variants.marker_terms.is_on() {
                 self.awaited.remove(&sent.id);
             }
@@ -115,7 +117,7 @@ impl TransactionCoordinator {
                 None => {
                     awaited.missing.remove(partition);
                 }
-                // The partition has a newer epoch of this producer, or the marker of a newer coordinator.
+                // The partition has already seen a newer producer epoch or a marker from a newer coordinator.
                 Some(ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced) => is_refused = true,
                 Some(_) => {
                     awaited.unsent.insert(*partition);
@@ -132,7 +134,7 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Every partition has its marker. If that cannot be written now, it is tried again.
+    /// Records that the transaction is complete after all of its markers have been written. Schedules a retry if the write fails.
     fn complete(&mut self, shard: TopicPartition, id: &TransactionalId, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(entry) = self.entry(shard, id).filter(|entry| !entry.is_changing) else { return };
         let Some(now) = entry.now.as_ref().filter(|now| now.facts.state.is_prepared()) else { return };

@@ -1,4 +1,12 @@
-//! The transaction coordinator: the state of each transactional id, and the markers that end its transactions.
+//! The transaction coordinator, which tracks the state of each transactional ID and commits or aborts its transactions.
+//!
+//! Each transactional ID hashes to one partition of `__transaction_state`, and the leader of that partition is its coordinator.
+//! InitProducerId gives a producer its ID and epoch and fences earlier instances of the producer. While a transaction is ongoing,
+//! the coordinator records the partitions that it writes to.
+//!
+//! A transaction ends with a two-phase commit. The coordinator first writes a PrepareCommit or PrepareAbort record to its log. Once
+//! that record is replicated, the coordinator sends a marker to every partition in the transaction and then writes a CompleteCommit
+//! or CompleteAbort record.
 //!
 //! ```text
 //! Empty ──► Ongoing ──► PrepareCommit ──► CompleteCommit ──► Ongoing …
@@ -7,24 +15,25 @@
 //!           are added    is committed      has its marker
 //! ```
 //!
-//! | to understand | read |
+//! Invariant: the outcome of a transaction is final once its prepare record is committed in `__transaction_state`. If the
+//! coordinator fails after that point, the next coordinator completes the transaction with the same outcome.
+//!
+//! Source: Kafka's `TransactionCoordinator`, `TransactionStateManager` and `TransactionMarkerChannelManager`; KIP-98, KIP-360,
+//! KIP-890.
+//!
+//! This module does not model participation in an external two-phase commit (KIP-939).
+//!
+//! | Topic | File |
 //! |---|---|
-//! | which request leads to which state | [`state`] |
-//! | how a change is written, and when its request is answered | `writes` |
-//! | each request | `requests` |
-//! | how a decision reaches the partitions | `markers` |
-//! | time-outs, and ids that are not used any more | `timers` |
-//! | what is stored | [`records`] |
+//! | State transitions | [`state`] |
+//! | Writing a state change and responding after it commits | `writes` |
+//! | Request handlers | `requests` |
+//! | Sending markers to the partitions | `markers` |
+//! | Transaction timeouts and transactional ID expiry | `timers` |
+//! | Stored records | [`records`] |
 //!
-//! Invariant: the decision is made by its record in `__transaction_state`. From then on it is carried out, by this coordinator or the
-//! next one, and never changed.
-//!
-//! Source: KIP-98, KIP-360, KIP-890; Kafka's `TransactionCoordinator`, `TransactionStateManager`, `TransactionMarkerChannelManager`.
-//!
-//! Called by: `broker/transactions`. Not modelled: two-phase commit of other systems (KIP-939).
-//!
-//! Tests: states in `tests/machines/units/coordinator_transaction_state.rs`; situations that were recorded on Apache Kafka in
-//! `tests/runs/transactions_as_kafka.rs`. Its laws are the checks, under `scenarios/chaos/transactions.toml`.
+//! Tests: state transitions in `tests/machines/units/coordinator_transaction_state.rs`; behavior recorded from Apache Kafka in
+//! `tests/runs/transactions_as_kafka.rs`. The checks verify the invariants when `scenarios/chaos/transactions.toml` runs.
 
 mod markers;
 pub mod records;
@@ -43,16 +52,16 @@ use super::runtime::Runtime;
 use markers::AwaitedMarkers;
 use writes::TransactionShard;
 
-/// The transactions that one broker coordinates.
+/// The transaction coordinator of one broker.
 #[derive(Clone, Debug, Default)]
 pub struct TransactionCoordinator {
     /// The partitions of `__transaction_state` that this broker leads.
     runtime: Runtime<TransactionShard>,
-    /// The transactions whose end is decided, until every partition has its marker.
+    /// The prepared transactions that are still waiting for markers.
     awaited: SortedMap<TransactionalId, AwaitedMarkers>,
 }
 
-/// The marker of a transaction for the partitions that one broker leads.
+/// A transaction marker to send to one broker, covering the partitions that the broker leads.
 #[derive(Clone, Debug)]
 pub struct MarkerToSend {
     pub id: TransactionalId,

@@ -1,11 +1,11 @@
-//! The records of `__transaction_state`: for each transactional id its newest state. The topic is compacted, and a record without a
-//! value deletes the id.
+//! The records of `__transaction_state`, each of which holds the state of one transactional ID. The topic is compacted, and a
+//! record without a value deletes the ID.
 //!
-//! Invariant: [`decode`] returns what [`encode`] was given, rejects everything else with a [`StorageError`], and never panics.
+//! Invariant: [`decode`] is the inverse of [`encode`]. Decoding returns a [`StorageError`] for any other input and never panics.
 //!
-//! Kafka differs: the value is a generated message there.
+//! Kafka differs: it encodes the value as a generated protocol message.
 //!
-//! Called by: `runtime` (both ways), the command `dump`. Source: Kafka's `TransactionLog`.
+//! Source: Kafka's `TransactionLog`.
 
 use bytes::Bytes;
 
@@ -17,7 +17,7 @@ use tribunal_model::event::keys::{transaction_key, transactional_id_of};
 
 record_fields!(Transaction { facts, previous_epoch, previous_id, next_id, updated, has_newer_markers });
 
-/// The bytes of key and value. Without a state the record deletes the id.
+/// Encodes a transaction's state as key bytes and value bytes. A `state` of `None` produces a tombstone.
 #[must_use]
 pub fn encode(id: &TransactionalId, state: Option<&Transaction>) -> (Vec<u8>, Option<Vec<u8>>) {
     let value = state.map(|state| {
@@ -28,7 +28,8 @@ pub fn encode(id: &TransactionalId, state: Option<&Transaction>) -> (Vec<u8>, Op
     (transaction_key(id), value)
 }
 
-/// Errors: [`StorageError::Truncated`], [`StorageError::Corrupt`].
+/// Decodes a transactional ID and its state. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are
+/// invalid.
 pub fn decode(key: &[u8], value: Option<&Bytes>) -> Result<(TransactionalId, Option<Transaction>), StorageError> {
     let id = transactional_id_of(key)?;
     let Some(mut value) = value.map(|value| &**value) else { return Ok((id, None)) };

@@ -1,6 +1,7 @@
-//! Handles the requests about transactions: of producers, of the leaders of partitions (KIP-890), and of operators.
+//! Handles the transaction coordinator's requests. Producers initialize their ID, add partitions and end transactions. Partition
+//! leaders verify or add partitions on a producer's behalf (KIP-890), and operators list and describe transactions.
 //!
-//! Source: Kafka's `TransactionCoordinator`. Called by: `broker/transactions`.
+//! Source: Kafka's `TransactionCoordinator`.
 
 use super::TransactionCoordinator;
 use super::state::{EndDecision, Transaction};
@@ -20,7 +21,7 @@ use tribunal_model::protocol::{
 use tribunal_model::time::Duration;
 
 impl TransactionCoordinator {
-    /// Answers a request, at once or when its change is committed.
+    /// Handles a request and responds either immediately or after the resulting state change is committed.
     pub fn handle(&mut self, request: &Request, reply_to: ReplyTo, ctx: &mut CoordinatorContext<'_, '_>) {
         let (id, handled) = match request {
             Request::InitProducerId(init) => {
@@ -37,7 +38,7 @@ impl TransactionCoordinator {
                 return;
             }
             Request::ListTransactions(_) => return self.list(reply_to, ctx),
-            other => panic!("API {} is not a transaction coordinator's", other.api() as u8),
+            other => panic!("the transaction coordinator does not handle API {}", other.api() as u8),
         };
         if let Err(code) = handled {
             ctx.emit(TransactionFact::TransactionRefused { id, api: request.api(), code });
@@ -52,7 +53,7 @@ impl TransactionCoordinator {
         reply_to: ReplyTo,
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
-        // A transaction that is never aborted would hold back readers with `read_committed` for ever.
+        // Limit the timeout, because a transaction that never ends would block `read_committed` consumers forever.
         if request.timeout == Duration::ZERO || request.timeout > ctx.config.transaction_max_timeout {
             return Err(ErrorCode::InvalidTransactionTimeout);
         }
@@ -63,7 +64,7 @@ impl TransactionCoordinator {
             Some(known) if request.present.is_some_and(|present| !known.knows(present)) => return Err(ErrorCode::ProducerFenced),
             Some(known) if known.facts.state.is_prepared() => return Err(ErrorCode::ConcurrentTransactions),
             Some(known) if known.facts.state == TransactionState::Ongoing => {
-                // The transaction of the earlier instance is aborted first. The sender asks again until that is done.
+                // Abort the previous instance's transaction first. The new producer retries until the abort has completed.
                 let fenced = known.fenced(ctx.variants.transactions, now);
                 let response = InitProducerIdResponse { result: Err(ErrorCode::ConcurrentTransactions) }.into();
                 let reply = PendingReply { reply_to, response, request: request.clone().into() };
@@ -76,7 +77,8 @@ impl TransactionCoordinator {
         self.write(shard, id, Some(next), Some(reply), ctx)
     }
 
-    /// The state of an id that is about to be changed. Errors: CONCURRENT_TRANSACTIONS while another change is being written.
+    /// Returns the state of a transactional ID that is about to be changed. Returns CONCURRENT_TRANSACTIONS if another change is
+    /// still being written.
     fn changeable(&self, shard: TopicPartition, id: &TransactionalId) -> Result<Option<Transaction>, ErrorCode> {
         match self.entry(shard, id) {
             Some(entry) if entry.is_changing => Err(ErrorCode::ConcurrentTransactions),
@@ -84,17 +86,18 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Errors: CONCURRENT_TRANSACTIONS while a change of the id is being written, or the markers of its last transaction.
+    /// Returns CONCURRENT_TRANSACTIONS while a state change or the markers of the previous transaction are being written.
     ///
-    /// To be asked before the producer's identity is judged: it may have the identity that it gets by this very change.
+    /// Callers must make this check before validating the producer's ID and epoch, because the producer may already be using the
+    /// values that the pending change will assign.
     fn refuse_while_changing(&self, shard: TopicPartition, id: &TransactionalId) -> Result<(), ErrorCode> {
         let is_changing = self.changeable(shard, id)?.is_some_and(|known| known.facts.state.is_prepared());
         if is_changing { Err(ErrorCode::ConcurrentTransactions) } else { Ok(()) }
     }
 
-    /// The state for a request of a producer.
+    /// Validates a producer's ID and epoch and returns the state of its transactional ID.
     ///
-    /// Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS; those of a coordinator.
+    /// Fails with INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS or an error from `shard_of`.
     fn of_producer(
         &self,
         transaction: &TransactionalProducer,
@@ -126,7 +129,8 @@ impl TransactionCoordinator {
         }
         let (shard, known) = self.of_producer(&request.transaction, ctx)?;
         if request.is_verification {
-            // The batch is late: its transaction has ended, and a new one does not have the partition yet.
+            // Verification fails for a late batch whose transaction has ended, unless a newer transaction has already added the
+            // partition.
             let is_in = |partition: &TopicPartition| known.facts.partitions.contains(partition);
             let error = |partition| (!is_in(partition)).then_some(ErrorCode::TransactionAbortable);
             let partitions = request.partitions.iter().map(|partition| (*partition, error(partition))).collect();
@@ -153,7 +157,7 @@ impl TransactionCoordinator {
         self.add((shard, known), &request.transaction.id, &[partition], reply, ctx)
     }
 
-    /// Adds partitions to a transaction that [`Self::of_producer`] found.
+    /// Adds partitions to a transaction returned by [`Self::of_producer`].
     fn add(
         &mut self,
         (shard, known): (TopicPartition, Transaction),
@@ -176,7 +180,7 @@ impl TransactionCoordinator {
         let TransactionalProducer { id, producer } = &request.transaction;
         let shard = self.shard_of(id, ctx)?;
         let known = self.entry(shard, id).and_then(|entry| entry.now.as_ref()).ok_or(ErrorCode::InvalidProducerIdMapping)?;
-        // As in Kafka, the version of the request tells which rules its producer follows.
+        // As in Kafka, the request version determines which transaction protocol the producer uses.
         let rules = match ctx.variants.transactions {
             TransactionRules::Version2 if request.keeps_epoch => TransactionRules::Verification,
             rules => rules,
@@ -204,7 +208,7 @@ impl TransactionCoordinator {
         let shard = self.shard_of(id, ctx)?;
         let known = self.entry(shard, id).and_then(|entry| entry.now.clone());
         let mut known = known.ok_or(ErrorCode::TransactionalIdNotFound)?;
-        // A partition that has its marker is out of the transaction, before the coordinator writes that all have one.
+        // Omit the partitions that already have their marker, even though the transaction is not recorded as complete yet.
         if let Some(awaited) = self.awaited.get(id) {
             known.facts.partitions.retain(|partition| awaited.is_missing(*partition));
         }

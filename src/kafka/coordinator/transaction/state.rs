@@ -1,15 +1,18 @@
-//! The state of a transactional id, and what each request makes of it.
+//! The state of a transactional ID and the transition that each request causes.
+//!
+//! In the original transaction protocol, a producer keeps the same epoch across transactions. In transaction version 2, the
+//! coordinator bumps the epoch at the end of every transaction, so that a late request cannot affect the next transaction.
 //!
 //! ```text
-//! identity of the producer      kip-98, verification     version-2
-//! after initTransactions        7, epoch 3               7, epoch 3
-//! first transaction             epoch 3                  epoch 3, its markers epoch 4
-//! next transaction              epoch 3                  epoch 4, its markers epoch 5
+//! producer ID and epoch         kip-98, verification     version-2
+//! after initTransactions        ID 7, epoch 3            ID 7, epoch 3
+//! first transaction             epoch 3                  epoch 3, markers with epoch 4
+//! next transaction              epoch 3                  epoch 4, markers with epoch 5
 //! ```
 //!
-//! Invariant: the epoch never decreases, except with another producer id. Whoever has an older one is fenced.
+//! Invariant: the epoch never decreases unless the producer ID changes. A producer with an older epoch is fenced.
 //!
-//! Source: Kafka's `TransactionMetadata`, `TransactionCoordinator.endTransaction`; KIP-360, KIP-890.
+//! Source: Kafka's `TransactionMetadata` and `TransactionCoordinator.endTransaction`; KIP-360, KIP-890.
 
 use tribunal_model::config::TransactionRules;
 use tribunal_model::error::ErrorCode;
@@ -18,37 +21,39 @@ use tribunal_model::ids::{ProducerEpoch, ProducerId, ProducerIdentity, TopicPart
 use tribunal_model::protocol::InitProducerIdRequest;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The state of a transactional id, as it is stored.
+/// The persistent state of a transactional ID.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     pub facts: TransactionFacts,
-    /// The epoch before the last change, by which a repeated request is recognised. `None` if another instance had it.
+    /// The epoch before the last bump, which is used to recognize a retried request. The value is `None` if that epoch belonged to
+    /// another producer instance.
     pub previous_epoch: Option<ProducerEpoch>,
-    /// The producer id before this one, which ran out of epochs.
+    /// The previous producer ID, if that ID ran out of epochs.
     pub previous_id: Option<ProducerId>,
-    /// The producer id after this transaction, because this one has no epoch left.
+    /// The producer ID for the next transaction, if the current ID has run out of epochs.
     pub next_id: Option<ProducerId>,
     pub updated: Timestamp,
-    /// The markers have a newer epoch than the records (`version-2`).
+    /// Whether the transaction's markers have a higher epoch than its records (`version-2`).
     pub has_newer_markers: bool,
 }
 
 /// The outcome of a request to end a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EndDecision {
-    /// The state to write.
+    /// The coordinator must write this prepared state.
     Prepare(Box<Transaction>),
-    /// An earlier request had the same end. The identity for the next transaction.
+    /// The request is a retry, and the transaction has already ended with the same outcome. The value is the producer ID and epoch
+    /// for the next transaction.
     AlreadyEnded(ProducerIdentity),
 }
 
-/// Kafka's epochs have 15 bits. The last one is kept for the markers.
+/// Returns whether a producer ID has run out of epochs. An epoch has 15 bits, and the highest value is reserved for markers.
 fn is_exhausted(epoch: ProducerEpoch) -> bool {
     epoch.0 >= i16::MAX.cast_unsigned() - 1
 }
 
 impl Transaction {
-    /// The state for a new transactional id.
+    /// Creates the state for a new transactional ID.
     #[must_use]
     pub fn new(id: ProducerId, timeout: Duration, now: Timestamp) -> Self {
         let producer = ProducerIdentity { id, epoch: ProducerEpoch::default() };
@@ -61,9 +66,10 @@ impl Transaction {
         self.facts.producer
     }
 
-    /// A producer asks for an identity, and no transaction is open. `new_id` gives one if this one has no epoch left.
+    /// Returns the state after an InitProducerId request that arrives while no transaction is open. Calls `new_id` to allocate a
+    /// producer ID if the current ID has run out of epochs.
     ///
-    /// Errors: PRODUCER_FENCED; those of `new_id`.
+    /// Returns PRODUCER_FENCED if the request has a stale epoch, and propagates errors from `new_id`.
     pub fn init(
         &self,
         request: &InitProducerIdRequest,
@@ -85,23 +91,25 @@ impl Transaction {
             return Ok(Self { facts, previous_epoch: present, previous_id: Some(producer.id), ..fresh });
         }
         let previous_epoch = match present {
-            // A new instance. The one before has the old epoch, and is fenced.
+            // A new producer instance bumps the epoch, which fences the previous instance.
             None => None,
             Some(epoch) if epoch == producer.epoch => Some(epoch),
-            // It repeats a request whose answer was lost: another epoch would fence nobody but itself.
+            // The producer is retrying after a lost response, so do not bump the epoch again, which would only fence the producer
+            // itself.
             Some(epoch) if Some(epoch) == self.previous_epoch => return Ok(fresh),
             Some(_) => return Err(ErrorCode::ProducerFenced),
         };
         Ok(Self { facts: facts(producer.bumped()), previous_epoch, ..fresh })
     }
 
-    /// Whether a producer that continues after an error may have had this identity.
+    /// Returns whether the ID that a recovering producer presents is the current producer ID or its exhausted predecessor.
     #[must_use]
     pub fn knows(&self, present: ProducerIdentity) -> bool {
         present.id == self.producer().id || (Some(present.id) == self.previous_id && is_exhausted(present.epoch))
     }
 
-    /// Adds partitions, which begins a transaction if none is open. `None` if all are in it already.
+    /// Returns the state after adding partitions, starting a transaction if none is open. Returns `None` if the open transaction
+    /// already contains all of the partitions.
     #[must_use]
     pub fn with_partitions(&self, added: &[TopicPartition], now: Timestamp) -> Option<Self> {
         let is_open = self.facts.state == TransactionState::Ongoing;
@@ -116,10 +124,11 @@ impl Transaction {
         Some(Self { facts, updated: now, ..self.clone() })
     }
 
-    /// A producer commits or aborts. With version 2 the markers of the transaction before are there: see
-    /// `TransactionCoordinator::refuse_while_changing`.
+    /// Decides how to handle a producer's commit or abort. Under transaction version 2, the caller must first ensure that the
+    /// previous transaction's markers are written (see `TransactionCoordinator::refuse_while_changing`).
     ///
-    /// Errors: INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE; those of `new_id`.
+    /// Fails with INVALID_PRODUCER_ID_MAPPING, PRODUCER_FENCED, CONCURRENT_TRANSACTIONS, INVALID_TXN_STATE or an error from
+    /// `new_id`.
     pub fn end(
         &self,
         producer: ProducerIdentity,
@@ -130,7 +139,7 @@ impl Transaction {
     ) -> Result<EndDecision, ErrorCode> {
         let (own, state) = (self.producer(), self.facts.state);
         let is_version_2 = rules == TransactionRules::Version2;
-        // The answer to an earlier request was lost: since then the producer has a newer epoch here.
+        // Detect a retry after a lost response, in which case the coordinator has already bumped the producer's epoch.
         let is_next_id = Some(producer.id) == self.previous_id && is_exhausted(producer.epoch) && own.epoch.0 == 0;
         let is_repeated = is_version_2 && (is_next_id || own.epoch.0 == producer.epoch.0 + 1);
         if own.id != producer.id && !is_next_id {
@@ -150,10 +159,11 @@ impl Transaction {
             TransactionState::PrepareCommit | TransactionState::PrepareAbort if has_same_end => {
                 return Err(ErrorCode::ConcurrentTransactions);
             }
-            // With version 2 the epoch tells a repetition from the end of a transaction to which no partition was added. Without it,
-            // a late request from an earlier transaction counts as one for this state.
+            // Under version 2, the epoch distinguishes a retry from a request to end an empty transaction. Earlier versions cannot
+            // make that distinction, so they treat a late request from an earlier transaction as a retry.
             _ if has_same_end && (is_repeated || !is_version_2) => return Ok(EndDecision::AlreadyEnded(own)),
-            // A producer cannot know whether a leader added its partition before the send failed, so it may abort nothing.
+            // A producer may abort an empty transaction, because it cannot know whether a leader added a partition before the send
+            // failed.
             _ if is_version_2 && !is_commit && !is_repeated && !state.is_prepared() => {}
             _ => return Err(ErrorCode::InvalidTxnState),
         }
@@ -170,9 +180,11 @@ impl Transaction {
         Self { facts, previous_epoch, updated: now, has_newer_markers: is_version_2, ..self.clone() }
     }
 
-    /// The coordinator aborts an open transaction, because of its age or for a new instance. The new epoch fences its producer.
+    /// Returns the state after the coordinator aborts an open transaction because of a timeout or a new producer instance. The
+    /// abort bumps the epoch, which fences the producer.
     ///
-    /// With version 2 every end gives a new epoch. To its producer a time-out then looks like an abort of its own, which was repeated.
+    /// Under version 2, every transaction ends with an epoch bump, so a producer that aborts after a timeout is treated as retrying
+    /// its own abort.
     #[must_use]
     pub fn fenced(&self, rules: TransactionRules, now: Timestamp) -> Self {
         if rules == TransactionRules::Version2 {
@@ -182,7 +194,7 @@ impl Transaction {
         Self { facts, previous_epoch: None, ..self.clone() }.prepared(false, false, now)
     }
 
-    /// Every partition has its marker.
+    /// Returns the state after all of the transaction's markers have been written.
     #[must_use]
     pub fn completed(&self, now: Timestamp) -> Self {
         let is_commit = self.facts.state == TransactionState::PrepareCommit;
@@ -193,7 +205,7 @@ impl Transaction {
         Self { facts, previous_id, next_id: None, updated: now, ..self.clone() }
     }
 
-    /// The producer's identity for the next transaction.
+    /// Returns the producer ID and epoch for the next transaction.
     #[must_use]
     pub fn after_end(&self) -> ProducerIdentity {
         self.next_id.map_or(self.producer(), |id| ProducerIdentity { id, epoch: ProducerEpoch::default() })

@@ -1,7 +1,7 @@
-//! What the transaction coordinator does when time has passed: it aborts transactions that are open for too long, and forgets ids that
-//! are not used any more.
+//! Handles the transaction coordinator's timers. The coordinator periodically aborts transactions that have exceeded their timeout
+//! and expires transactional IDs that are no longer used.
 //!
-//! Source: Kafka's `TransactionCoordinator.abortTimedOutTransactions`, `TransactionStateManager.removeExpiredTransactionalIds`.
+//! Source: Kafka's `TransactionCoordinator.abortTimedOutTransactions` and `TransactionStateManager.removeExpiredTransactionalIds`.
 
 use super::TransactionCoordinator;
 use super::state::Transaction;
@@ -11,7 +11,7 @@ use tribunal_model::event::{TransactionFact, TransactionState, TransactionalId};
 use tribunal_model::ids::TopicPartition;
 
 impl TransactionCoordinator {
-    /// Handles every timer that is due.
+    /// Handles all expired timers.
     pub fn handle_deadline(&mut self, ctx: &mut CoordinatorContext<'_, '_>) {
         while let Some((timer, trail)) = self.runtime.timers.pop_due(ctx.mono()) {
             ctx.resume(trail);
@@ -29,7 +29,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Starts the periodic checks, unless they run already. Without a transaction there is nothing to look for.
+    /// Schedules the periodic timeout and expiry checks, unless they are already scheduled or this broker coordinates no
+    /// partitions.
     pub(super) fn schedule_checks(&mut self, ctx: &CoordinatorContext<'_, '_>) {
         let checks = [
             (TransactionTimer::TimeOut, ctx.config.transaction_abort_interval),
@@ -42,7 +43,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// The ids whose state fits, with their shards. Those that are being changed are left for the next check.
+    /// Returns the transactional IDs whose state matches `fits`, along with their shards. IDs with a pending write are left for the
+    /// next check.
     fn matching(
         &self,
         ctx: &CoordinatorContext<'_, '_>,
@@ -70,7 +72,7 @@ impl TransactionCoordinator {
         for (shard, id, known) in self.matching(ctx, is_overdue) {
             ctx.emit(TransactionFact::TransactionTimedOut { id: id.clone(), producer: known.producer() });
             let fenced = known.fenced(ctx.variants.transactions, now);
-            // If it cannot be written now, the next check finds the transaction again.
+            // If the abort cannot be written now, the next check retries it.
             let _ = self.write(shard, &id, Some(fenced), None, ctx);
         }
         self.schedule_checks(ctx);

@@ -1,12 +1,13 @@
-//! The write path of transactions: decide, append, apply when the record is committed, and reply then.
+//! The transaction coordinator's write path. The coordinator appends each state change to `__transaction_state`, and applies the
+//! change and responds only after the record is committed. The [`Runtime`](crate::coordinator::runtime::Runtime) loads the
+//! partitions and tracks the pending writes.
 //!
-//! Invariant: no producer learns of a change that is not committed. While a change is being written, no other one of the same id
-//! begins.
+//! If a change is not committed within `request.timeout.ms`, the coordinator discards it, although the record may remain in the log
+//! (KAFKA-9666). The next coordinator can therefore load a newer state than this coordinator had.
 //!
-//! The [`Runtime`](crate::coordinator::runtime::Runtime) loads, appends and waits. Source: Kafka's `TransactionStateManager`. Called by: `broker/transactions`.
+//! Invariant: a producer never observes an uncommitted change. Each transactional ID has at most one change in progress.
 //!
-//! A change that is not committed within `request.timeout.ms` is forgotten, although the log may keep it (KAFKA-9666): the next
-//! coordinator may know a newer state than this one.
+//! Source: Kafka's `TransactionStateManager`.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -22,7 +23,7 @@ use tribunal_model::ids::{LeaderEpoch, PartitionIndex, TopicPartition};
 use tribunal_model::record::RecordBatch;
 use tribunal_model::time::{Instant, Trail};
 
-/// The transactions of one partition of `__transaction_state`.
+/// The transactions stored in one partition of `__transaction_state`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionShard {
     pub(super) transactions: SortedMap<TransactionalId, TransactionEntry>,
@@ -30,23 +31,23 @@ pub(super) struct TransactionShard {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionEntry {
-    /// The committed state; `None` while the first one is being written.
+    /// The committed state, or `None` while the first state is being written.
     pub(super) now: Option<Transaction>,
-    /// A change is being written.
+    /// Whether a state change is being written.
     pub(super) is_changing: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TransactionTimer {
-    /// Read the next part of this partition's log.
+    /// Fires when the next chunk of this partition's log should be loaded.
     Load(PartitionIndex),
-    /// The request of this write has waited for too long.
+    /// Fires when the write with this ID has not been committed in time.
     Commit(u64),
-    /// Send markers again, or write that all are there.
+    /// Fires when the coordinator should retry sending markers or recording the transaction's completion.
     Markers(TransactionalId),
-    /// Look for transactions that are open for too long.
+    /// Fires when the coordinator should check for timed-out transactions.
     TimeOut,
-    /// Look for ids that are not used any more.
+    /// Fires when the coordinator should check for expired transactional IDs.
     Expiry,
 }
 
@@ -59,11 +60,11 @@ impl From<RuntimeTimer> for TransactionTimer {
     }
 }
 
-/// A change whose commit is awaited.
+/// A state change that is waiting to be committed.
 #[derive(Clone, Debug)]
 pub(super) struct TransactionChange {
     id: TransactionalId,
-    /// `None` deletes the id.
+    /// The new state, or `None` to delete the transactional ID.
     next: Option<Transaction>,
     reply: Option<PendingReply>,
 }
@@ -92,13 +93,13 @@ impl TransactionCoordinator {
         self.runtime.timers.next_deadline()
     }
 
-    /// The partition of `__transaction_state` that stores an id.
+    /// Returns the partition of `__transaction_state` that stores a transactional ID.
     #[must_use]
     pub fn partition_for(id: &str, partitions: u32) -> PartitionIndex {
         offsets_partition(id, partitions)
     }
 
-    /// The broker became the leader of a partition of `__transaction_state`: starts to load its transactions.
+    /// Starts loading the transactions in a partition of `__transaction_state` after this broker has become its leader.
     pub fn become_leader(&mut self, partition: TopicPartition, epoch: LeaderEpoch, ctx: &mut CoordinatorContext<'_, '_>) {
         if self.runtime.coordinates(partition, epoch) {
             return;
@@ -110,8 +111,8 @@ impl TransactionCoordinator {
         self.schedule_checks(ctx);
     }
 
-    /// The broker no longer leads a partition of `__transaction_state`, or not in the same epoch: drops its transactions. The next
-    /// coordinator goes on with those whose end is decided.
+    /// Unloads the transactions in a partition of `__transaction_state` after its leader or leader epoch has changed. The next
+    /// coordinator completes any prepared transactions.
     pub fn resign(&mut self, partition: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some((shard, lost)) = self.runtime.release(partition) else { return };
         for write in lost {
@@ -124,9 +125,10 @@ impl TransactionCoordinator {
         ctx.emit(TransactionFact::TransactionsUnloaded { partition });
     }
 
-    /// The partition of `__transaction_state` that stores an id, if its transactions are served here.
+    /// Returns the partition of `__transaction_state` that stores a transactional ID, provided that this broker serves it.
     ///
-    /// Errors: INVALID_REQUEST, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR, COORDINATOR_LOAD_IN_PROGRESS.
+    /// Fails with INVALID_REQUEST if the ID is empty. Fails with COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR or
+    /// COORDINATOR_LOAD_IN_PROGRESS if this broker cannot serve the partition.
     pub(super) fn shard_of(&self, id: &TransactionalId, ctx: &CoordinatorContext<'_, '_>) -> Result<TopicPartition, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
@@ -140,9 +142,9 @@ impl TransactionCoordinator {
         self.runtime.shards.get(&shard.partition)?.transactions.get(id)
     }
 
-    /// Writes the next state of a transaction; `None` deletes the id. The reply is sent when it is committed.
+    /// Writes a transaction's next state, or a tombstone if `next` is `None`. The reply is sent once the record is committed.
     ///
-    /// Errors: as [`CoordinatorContext::append`].
+    /// Errors from [`CoordinatorContext::append`] are propagated.
     pub(super) fn write(
         &mut self,
         shard: TopicPartition,
@@ -152,14 +154,15 @@ impl TransactionCoordinator {
         ctx: &mut CoordinatorContext<'_, '_>,
     ) -> Result<(), ErrorCode> {
         let end = runtime::append(shard, [records::encode(id, next.as_ref())], ctx)?;
-        let known = self.runtime.shards.get_mut(&shard.partition).expect("only a coordinator of the partition writes to it");
+        let known = self.runtime.shards.get_mut(&shard.partition).expect("only the partition's coordinator writes to it");
         known.transactions.entry(id.clone()).or_default().is_changing = true;
         self.runtime.park(shard, end, TransactionChange { id: id.clone(), next, reply }, ctx.config.request_timeout, ctx);
         self.complete_committed_writes(shard, ctx);
         Ok(())
     }
 
-    /// Applies the changes that are committed. To be called when the high watermark of a partition of `__transaction_state` advanced.
+    /// Applies the state changes that have been committed. The broker must call this method whenever the high watermark of a
+    /// `__transaction_state` partition advances.
     pub fn complete_committed_writes(&mut self, shard: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(high_watermark) = ctx.partitions.get(shard).map(crate::replica::Partition::high_watermark) else { return };
         for number in self.runtime.committed(shard, high_watermark) {
@@ -184,7 +187,7 @@ impl TransactionCoordinator {
         known.transactions.insert(id.clone(), TransactionEntry { now: Some(next), is_changing: false });
         let is_prepared = facts.state.is_prepared();
         ctx.emit(TransactionFact::TransactionChanged { id: id.clone(), now: Arc::new(facts) });
-        // The decision is made. The producer need not wait for the markers.
+        // The outcome is now durable, so the producer does not need to wait for the markers.
         if let Some(reply) = reply {
             ctx.reply(reply.reply_to, reply.response);
         }
@@ -193,8 +196,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// A write was not committed in time: takes its change back, so that the next request about the id can be served. Otherwise the id
-    /// would hang for as long as the partition has too few replicas.
+    /// Discards a change that was not committed in time, so that the coordinator can serve the next request for the transactional
+    /// ID. Otherwise the ID would be blocked for as long as the partition has too few replicas.
     pub(super) fn time_out_write(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) {
         let Some(ParkedWrite { partition, trail, on_commit, .. }) = self.runtime.writes.remove(&number) else { return };
         let TransactionChange { id, next, reply } = on_commit;
@@ -204,14 +207,14 @@ impl TransactionCoordinator {
                 _ => drop(shard.transactions.remove(&id)),
             }
         }
-        // That every partition has its marker is written again.
+        // If the timed-out write recorded a transaction's completion, redo the completion.
         if reply.is_none() && next.is_some() {
             self.begin_markers(partition, &id, ctx);
         }
         refuse(reply, trail, ErrorCode::CoordinatorNotAvailable, ctx);
     }
 
-    /// Reads the next part of a partition's log, and serves its transactions when all of it is read and committed.
+    /// Loads the next chunk of a partition's log, and starts serving its transactions once the whole log is replayed and committed.
     pub(super) fn load(&mut self, shard_id: TopicPartition, ctx: &mut CoordinatorContext<'_, '_>) {
         match self.runtime.load(shard_id, ctx) {
             Loaded::Partly => return,
@@ -227,7 +230,8 @@ impl TransactionCoordinator {
         for (id, now) in shard.transactions.iter().filter_map(|(id, entry)| Some((id, entry.now.as_ref()?))) {
             ctx.emit(TransactionFact::TransactionLoaded { id: id.clone(), now: Arc::new(now.facts.clone()) });
         }
-        // What an earlier coordinator decided is carried out. Some partitions may have their markers already.
+        // Complete the transactions that a previous coordinator prepared, even though some partitions may already have their
+        // markers.
         for id in prepared {
             self.begin_markers(shard_id, &id, ctx);
         }

@@ -1,7 +1,8 @@
-//! Heartbeat (API 12), LeaveGroup (13), and members that fall silent.
+//! Handles Heartbeat (API 12), LeaveGroup (API 13) and session expiry for a classic group. A heartbeat restarts the member's
+//! session timer, and its response signals whether the member must rejoin. When a member leaves or its session expires, the
+//! coordinator removes the member and starts a rebalance.
 //!
-//! Called by: `coordinator/requests`, `coordinator/timers`. Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave`,
-//! `expireClassicGroupMemberHeartbeat`.
+//! Source: Kafka's `classicGroupHeartbeat`, `classicGroupLeave` and `expireClassicGroupMemberHeartbeat`.
 
 use super::{ClassicGroup, ClassicMember, ClassicOutcome, ClassicRules, ClassicTimer};
 use tribunal_model::error::ErrorCode;
@@ -9,9 +10,10 @@ use tribunal_model::event::{GroupFact, GroupState, InstanceId, LeaveReason, Memb
 use tribunal_model::protocol::{HeartbeatRequest, LeaveGroupRequest, LeaveGroupResponse};
 
 impl ClassicGroup {
-    /// Restarts the member's session; the caller answers with the result.
+    /// Handles a Heartbeat request and restarts the member's session timer. The caller sends the result as the response.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION; REBALANCE_IN_PROGRESS asks the member to join again.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or ILLEGAL_GENERATION if the sender is not a current member. Returns
+    /// REBALANCE_IN_PROGRESS if the member must rejoin.
     pub fn heartbeat(
         &mut self,
         request: &HeartbeatRequest,
@@ -22,7 +24,7 @@ impl ClassicGroup {
         if request.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        // The session restarts before the state is looked at: a member that has to join again is alive, too.
+        // Restart the session timer regardless of the group state, because a member that must rejoin is still alive.
         if let Some(member) = self.members.get(&request.member) {
             out.timers.push((ClassicTimer::Session(request.member.clone()), Some(member.session_timeout)));
         }
@@ -35,14 +37,14 @@ impl ClassicGroup {
         }
     }
 
-    /// Removes members. The answer has an error for each of them.
+    /// Handles a LeaveGroup request. The response contains a separate error code for each member in the request.
     pub fn leave(&mut self, request: &LeaveGroupRequest, rules: ClassicRules<'_>, out: &mut ClassicOutcome) -> LeaveGroupResponse {
         let left = request.members.iter().map(|(id, instance)| {
             let left = self.remove_leaving(id, instance.as_ref(), out);
             (id.clone(), left.err())
         });
         let members: Vec<(MemberId, Option<ErrorCode>)> = left.collect();
-        // One rebalance, however many members left.
+        // Start a single rebalance, no matter how many members left.
         if members.iter().any(|(_, error)| error.is_none()) {
             self.rebalance(rules, out);
         }
@@ -50,13 +52,14 @@ impl ClassicGroup {
     }
 
     fn remove_leaving(&mut self, id: &MemberId, instance: Option<&InstanceId>, out: &mut ClassicOutcome) -> Result<(), ErrorCode> {
-        // The client leaves before it has joined with the id that it was given (KIP-394): the rebalance need not wait for it any
-        // more.
+        // A pending member is leaving before it has joined with its assigned ID (KIP-394), so the rebalance no longer needs to wait
+        // for it.
         if self.pending_members.remove(id) {
             out.timers.push((ClassicTimer::PendingMember(id.clone()), None));
             return Ok(());
         }
-        // An operator removes a static member by its instance id alone (KIP-345); a member that leaves names its member id.
+        // An operator can remove a static member by instance ID alone (KIP-345), whereas a member that leaves voluntarily sends its
+        // member ID.
         let by_instance = instance.filter(|_| id.is_empty()).map(|instance| self.static_members.get(instance).cloned());
         let (id, why) = match by_instance {
             Some(found) => (found.ok_or(ErrorCode::UnknownMemberId)?, LeaveReason::Removed),
@@ -69,9 +72,9 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// A member was silent for its session timeout, or waited too long for its first generation.
+    /// Removes a member whose session has expired, or a new member that has waited too long for its first generation.
     pub fn on_session_timeout(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        // A member whose JoinGroup or SyncGroup waits here is not expected to send heartbeats.
+        // A member is not expected to send heartbeats while its JoinGroup or SyncGroup request is pending.
         let is_silent =
             |member: &ClassicMember| member.is_new || (member.awaiting_join.is_none() && member.awaiting_sync.is_none());
         if self.members.get(member).is_some_and(is_silent) {
@@ -81,21 +84,22 @@ impl ClassicGroup {
         }
     }
 
-    /// A client never joined with the member id that it was given (KIP-394).
+    /// Removes a pending member that never joined with its assigned member ID (KIP-394).
     pub fn on_pending_member_timeout(&mut self, member: &MemberId, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if self.pending_members.remove(member) {
             self.complete_join_if_all_joined(rules, out);
         }
     }
 
-    /// Rejects every JoinGroup and SyncGroup that waits in this group, which is not used afterwards.
+    /// Rejects all pending JoinGroup and SyncGroup requests before the group is discarded.
     pub fn reject_all(&mut self, code: ErrorCode, out: &mut ClassicOutcome) {
         for (id, mut member) in std::mem::take(&mut self.members) {
             self.reject_waiting(&id, &mut member, code, out);
         }
     }
 
-    /// Starts a rebalance after a member was removed, unless one is under way: that one may have waited only for this member.
+    /// Starts a rebalance after a member was removed. If a rebalance is already in progress, checks whether the join phase can now
+    /// complete.
     pub fn rebalance(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         match self.state {
             GroupState::Stable | GroupState::CompletingRebalance => {
@@ -107,17 +111,17 @@ impl ClassicGroup {
         }
     }
 
-    /// The one place where a member is removed.
+    /// Removes a member from the group, rejects its pending requests and emits a MemberLeft event.
     pub(super) fn remove(&mut self, id: &MemberId, why: LeaveReason, out: &mut ClassicOutcome) {
         let Some(mut member) = self.members.remove(id) else { return };
         self.reject_waiting(id, &mut member, ErrorCode::UnknownMemberId, out);
-        // If another process has taken over the instance id, it keeps it.
+        // Keep the instance ID mapping if another process has already taken over the instance ID.
         if let Some(instance) = &member.instance
             && self.static_members.get(instance) == Some(id)
         {
             self.static_members.remove(instance);
         }
-        // The next leader is chosen when the join phase ends, among the members that have joined by then.
+        // A new group leader is elected at the end of the join phase from the members that have joined.
         if self.leader.as_ref() == Some(id) {
             self.leader = None;
         }

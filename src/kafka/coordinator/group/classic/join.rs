@@ -1,11 +1,11 @@
-//! JoinGroup (API 11), and the end of the join phase.
+//! Handles JoinGroup (API 11) and the join phase of a classic rebalance.
 //!
-//! A group that was empty waits `group.initial.rebalance.delay.ms` for more members, and again as long whenever a member joined
-//! meanwhile, up to the longest rebalance timeout (KIP-134). Any other group waits until all members have joined again, at most for
-//! the longest rebalance timeout. Then the members that have not joined are removed; static ones stay until their session ends.
+//! When the first member joins an empty group, the coordinator waits `group.initial.rebalance.delay.ms` for more members. The delay
+//! is extended whenever another member joins during it, up to the longest rebalance timeout (KIP-134). In any other rebalance, the
+//! coordinator waits until all members have rejoined or the longest rebalance timeout expires. The coordinator then removes the
+//! dynamic members that did not rejoin, while static members remain until their sessions expire.
 //!
-//! Called by: `coordinator/requests`, `coordinator/timers`. Source: Kafka's `classicGroupJoin`, `completeClassicGroupJoin`;
-//! KIP-134, KIP-345, KIP-394, KIP-814.
+//! Source: Kafka's `classicGroupJoin` and `completeClassicGroupJoin`; KIP-134, KIP-345, KIP-394, KIP-814.
 
 use std::sync::Arc;
 
@@ -17,10 +17,10 @@ use tribunal_model::event::{GroupFact, GroupState, LeaveReason, MemberFacts, Mem
 use tribunal_model::protocol::{JoinGroupRequest, JoinGroupResponse, Subscription};
 use tribunal_model::time::Duration;
 
-/// How long a new member may wait for its first generation. A constant in Kafka too.
+/// The maximum time that a new member may wait for its first generation. Kafka also hardcodes this timeout.
 const NEW_MEMBER_JOIN_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A JoinGroup request, and the member id under which it is handled.
+/// A JoinGroup request and the member ID under which it is handled.
 #[derive(Clone, Copy)]
 struct Joining<'a> {
     id: &'a MemberId,
@@ -29,9 +29,10 @@ struct Joining<'a> {
 }
 
 impl ClassicGroup {
-    /// Handles JoinGroup. `new_member_id` is for a member that has no id yet.
+    /// Handles a JoinGroup request, assigning `new_member_id` to a member that has no ID yet.
     ///
-    /// Errors: INCONSISTENT_GROUP_PROTOCOL, GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    /// Returns INCONSISTENT_GROUP_PROTOCOL, GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID if the member cannot
+    /// join.
     pub fn join(
         &mut self,
         request: &JoinGroupRequest,
@@ -42,12 +43,11 @@ impl ClassicGroup {
     ) -> Result<(), ErrorCode> {
         if !self.has_room_for(&request.member, rules) {
             self.remove(&request.member, LeaveReason::Removed, out);
-            // The rebalance must not wait for a pending member that has just been refused.
+            // The rebalance must not wait for a pending member that has just been rejected.
             self.pending_members.remove(&request.member);
             return Err(ErrorCode::GroupMaxSizeReached);
         }
-        // The leader computes the assignment with one assignor: every member has to support it
-        // (`ClassicGroup.supportsProtocols`).
+        // The group needs at least one assignor that every member supports (`ClassicGroup.supportsProtocols`).
         let is_common = |(name, _): &(String, Subscription)| self.members.values().all(|member| member.supports(name));
         if !request.protocols.iter().any(is_common) {
             return Err(ErrorCode::InconsistentGroupProtocol);
@@ -61,10 +61,11 @@ impl ClassicGroup {
             (Some(_), Some(old)) if rules.variants.static_member_fencing.is_on() => {
                 self.replace_static_member(&old, joining, rules, out);
             }
-            // The instance id identifies a static member: a retry replaces it, and adds no second one (KIP-345).
+            // A static member joins immediately, because its instance ID ensures that a retry replaces the member instead of adding
+            // a duplicate (KIP-345).
             (Some(_), _) => self.add_member(joining, rules, out),
-            // A dynamic member first gets an id, and joins with it in a second request: otherwise each retry of a client that did
-            // not see the answer would add one more member, which the group waits for (KIP-394).
+            // A dynamic member first receives a member ID and then joins with that ID in a second request. Otherwise every retry
+            // after a lost response would add another member for the group to wait for (KIP-394).
             (None, _) => {
                 self.pending_members.insert(new_member_id.clone());
                 out.timers.push((ClassicTimer::PendingMember(new_member_id.clone()), Some(request.session_timeout)));
@@ -74,16 +75,18 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Errors: INVALID_SESSION_TIMEOUT if it is outside of `group.min.session.timeout.ms` to `group.max.session.timeout.ms`.
+    /// Returns INVALID_SESSION_TIMEOUT unless the requested session timeout is between `group.min.session.timeout.ms` and
+    /// `group.max.session.timeout.ms`.
     pub fn check_session_timeout(request: &JoinGroupRequest, rules: ClassicRules<'_>) -> Result<(), ErrorCode> {
         let allowed = rules.config.group_min_session_timeout..=rules.config.group_max_session_timeout;
         if allowed.contains(&request.session_timeout) { Ok(()) } else { Err(ErrorCode::InvalidSessionTimeout) }
     }
 
-    /// Whether `group.max.size` leaves room for a member.
+    /// Returns whether the group can accept the member without exceeding `group.max.size`.
     ///
-    /// In a rebalance only the members that have joined it count: so a group that became too large (because the limit was lowered)
-    /// shrinks, and the last to join are refused. As in Kafka, a static member that returns without its member id needs room.
+    /// During a rebalance, only the members that have already rejoined count toward the limit. If the limit was lowered, an
+    /// oversized group therefore shrinks by rejecting the last members to rejoin. As in Kafka, a static member that returns without
+    /// its member ID counts as a new member.
     fn has_room_for(&self, member: &MemberId, rules: ClassicRules<'_>) -> bool {
         let is_below_max = |count: usize| u32::try_from(count).is_ok_and(|count| count < rules.config.group_max_size);
         let known = self.members.get(member);
@@ -104,18 +107,19 @@ impl ClassicGroup {
             self.add_member(joining, rules, out);
             return Ok(());
         }
-        // An id that is neither pending nor a member's was removed, or is from before a fail-over: the client has to join without
-        // it.
+        // An unknown member ID belongs to a removed member or predates a coordinator failover, so the client must rejoin without an
+        // ID.
         self.check_member(id, request.instance.as_ref().filter(|_| rules.variants.static_member_fencing.is_on()))?;
         let member = self.members.get_mut(id).ok_or(ErrorCode::UnknownMemberId)?;
         let is_unchanged = member.protocols == request.protocols;
         let is_leader = self.leader.as_ref() == Some(id);
         match self.state {
             GroupState::PreparingRebalance => self.rejoin(joining, rules, out),
-            // The member did not see the answer to its last JoinGroup: it gets the same one again.
+            // The member missed the response to its previous JoinGroup request, so resend that response.
             GroupState::CompletingRebalance if is_unchanged => self.reply_joined(reply_to, id, out),
             GroupState::Stable if is_unchanged && !is_leader => self.reply_joined(reply_to, id, out),
-            // A leader that joins a stable group asks for a new assignment: it watches the topics, and has seen them change.
+            // The group leader watches topic metadata, so a JoinGroup request from the leader of a stable group signals that a new
+            // assignment is needed.
             GroupState::CompletingRebalance | GroupState::Stable => {
                 self.prepare_rebalance(rules, out);
                 self.rejoin(joining, rules, out);
@@ -127,7 +131,7 @@ impl ClassicGroup {
         Ok(())
     }
 
-    /// Adds a member, and rebalances.
+    /// Adds a new member and starts a rebalance if necessary.
     fn add_member(&mut self, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let Joining { id, request, reply_to } = joining;
         let mut member = ClassicMember::new(request);
@@ -138,8 +142,8 @@ impl ClassicGroup {
         }
         self.members.insert(id.clone(), member);
         self.leader.get_or_insert_with(|| id.clone());
-        // A new member sends no heartbeats while JoinGroup waits: if its client has gone, this time limit removes it, however long
-        // the rebalance takes (KAFKA-7610).
+        // A new member sends no heartbeats while its JoinGroup request is pending. If its client has disappeared, this timeout
+        // removes the member regardless of how long the rebalance takes (KAFKA-7610).
         out.timers.push((ClassicTimer::Session(id.clone()), Some(NEW_MEMBER_JOIN_TIMEOUT)));
         self.has_new_member |= self.is_in_initial_delay;
         if self.state == GroupState::PreparingRebalance {
@@ -148,7 +152,7 @@ impl ClassicGroup {
             let is_first = self.state == GroupState::Empty;
             self.prepare_rebalance(rules, out);
             if is_first && !self.is_in_initial_delay {
-                // Without an initial delay the first generation does not wait for pending members either.
+                // Without an initial delay, the first generation starts immediately, even if there are pending members.
                 self.complete_join(rules, out);
             } else {
                 self.maybe_complete_join(rules, out);
@@ -156,24 +160,24 @@ impl ClassicGroup {
         }
     }
 
-    /// An existing member joins the present rebalance.
+    /// Adds an existing member to the current rebalance.
     fn rejoin(&mut self, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let Some(member) = self.members.get_mut(joining.id) else { return };
         member.update(joining.request);
-        // If a JoinGroup of this member waits already, it came over a connection that the client has given up: only the newest is
-        // answered.
+        // An earlier pending JoinGroup request from this member came from an abandoned connection, so only the newest request gets
+        // a response.
         member.awaiting_join = Some(joining.reply_to);
-        // Suspended while JoinGroup waits: the end of the join phase starts it again.
+        // Suspend the session timer until the join phase ends.
         out.timers.push((ClassicTimer::Session(joining.id.clone()), None));
         self.maybe_complete_join(rules, out);
     }
 
-    /// A new process takes over a static member: the member id of the old process is fenced from now on, whatever it sends
-    /// (KAFKA-8500). If the group would still select the same assignor it does not rebalance, even if the new process subscribes to
-    /// other topics (as in Kafka); then the new member id is written at once (KAFKA-10284).
+    /// Replaces a static member with a new process that has the same instance ID, and fences all further requests with the old
+    /// member ID (KAFKA-8500). As in Kafka, the group does not rebalance if it would still select the same assignor, even if the
+    /// subscription has changed. In that case, the new member ID is persisted immediately (KAFKA-10284).
     ///
-    /// Kafka differs: if that write fails, it restores the old member id; here the new one stays, and is written with the next
-    /// assignment.
+    /// Kafka differs: it restores the old member ID if that write fails. The simulator keeps the new member ID and persists it with
+    /// the next assignment.
     fn replace_static_member(&mut self, old: &MemberId, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let Joining { id, request, reply_to } = joining;
         let Some(mut member) = self.members.remove(old) else { return };
@@ -197,8 +201,8 @@ impl ClassicGroup {
             out.writes = true;
             return;
         }
-        // In CompletingRebalance the leader may have the list with the old member id, and its assignment would leave out the new
-        // one: the group begins again (`updateStaticMemberThenRebalanceOrCompleteJoin`).
+        // In CompletingRebalance, the leader may be computing an assignment for the old member ID, so the rebalance must restart
+        // (`updateStaticMemberThenRebalanceOrCompleteJoin`).
         if self.state != GroupState::PreparingRebalance {
             self.prepare_rebalance(rules, out);
         }
@@ -208,16 +212,18 @@ impl ClassicGroup {
         self.maybe_complete_join(rules, out);
     }
 
-    /// Answers a JoinGroup that does not need a rebalance. The session is not restarted: the member sends heartbeats already.
+    /// Responds to a JoinGroup request that needs no rebalance. The session timer is not restarted, because the member is already
+    /// sending heartbeats.
     fn reply_joined(&self, reply_to: ReplyTo, id: &MemberId, out: &mut ClassicOutcome) {
         let is_leader = self.leader.as_ref() == Some(id);
         let mut answer = self.join_response(id, is_leader);
-        // The leader keeps its role, but must not compute a new assignment for a group that does not rebalance (KIP-814).
+        // The leader keeps its role but must not compute a new assignment, because the group is not rebalancing (KIP-814).
         answer.skip_assignment = is_leader && self.state == GroupState::Stable;
         out.replies.push((reply_to, answer.into()));
     }
 
-    /// Only the leader gets the list of the members: it needs their subscriptions for the assignment.
+    /// Builds a JoinGroup response. Only the leader's response lists the members, because the leader needs their subscriptions to
+    /// compute the assignment.
     fn join_response(&self, id: &MemberId, is_leader: bool) -> JoinGroupResponse {
         let protocol = self.protocol.clone().unwrap_or_default();
         let subscribed =
@@ -233,9 +239,9 @@ impl ClassicGroup {
         }
     }
 
-    /// Begins a rebalance: its join phase.
+    /// Starts the join phase of a new rebalance.
     pub(super) fn prepare_rebalance(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
-        // These requests wait for an assignment that will not come.
+        // Reject the pending SyncGroup requests, because the assignment that they are waiting for will never arrive.
         if self.state == GroupState::CompletingRebalance {
             self.reject_syncs(ErrorCode::RebalanceInProgress, out);
         }
@@ -250,7 +256,7 @@ impl ClassicGroup {
         self.become_state(GroupState::PreparingRebalance, rules, out);
     }
 
-    /// The initial delay, or the time of the join phase, is over.
+    /// Handles the expiry of the initial rebalance delay or of the join phase timeout.
     pub fn on_join_timeout(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if self.state != GroupState::PreparingRebalance {
             return;
@@ -264,14 +270,16 @@ impl ClassicGroup {
         self.complete_join(rules, out);
     }
 
-    /// Completes the join phase if all members have joined; not during the initial delay, which waits for members yet unknown.
+    /// Completes the join phase if all members have joined, unless the group is still waiting for new members during the initial
+    /// delay.
     pub(super) fn maybe_complete_join(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if !self.is_in_initial_delay {
             self.complete_join_if_all_joined(rules, out);
         }
     }
 
-    /// The same after a member timed out: as in Kafka, this also ends the initial delay.
+    /// Completes the join phase if all members have joined, even during the initial delay. As in Kafka, the coordinator makes this
+    /// check after a member times out.
     pub(super) fn complete_join_if_all_joined(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let is_preparing = self.state == GroupState::PreparingRebalance;
         let have_all_joined = self.members.values().all(|member| member.awaiting_join.is_some());
@@ -283,7 +291,7 @@ impl ClassicGroup {
     fn complete_join(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         self.is_in_initial_delay = false;
         out.timers.push((ClassicTimer::Join, None));
-        // A static member may be restarting: it keeps its place until its session ends (KIP-345).
+        // A static member may be restarting, so it stays in the group until its session expires (KIP-345).
         let is_late = |(_, member): &(&MemberId, &ClassicMember)| member.awaiting_join.is_none() && member.instance.is_none();
         let late: Vec<MemberId> = self.members.iter().filter(is_late).map(|(id, _)| id.clone()).collect();
         for id in late {
@@ -291,13 +299,14 @@ impl ClassicGroup {
         }
         let has_any_joined = self.members.values().any(|member| member.awaiting_join.is_some());
         if !has_any_joined && !self.members.is_empty() {
-            // Only static members are left, and none has joined. Without a member to lead it a generation cannot begin: wait until
-            // one returns, or until all sessions have ended.
+            // Only static members remain, and none has rejoined. A generation needs a leader, so wait until a member returns or all
+            // sessions expire.
             out.timers.push((ClassicTimer::Join, Some(self.max_rebalance_timeout())));
             return;
         }
         self.generation += 1;
-        // An empty group is stored: its offsets age from now on, at the next coordinator, too (KIP-211).
+        // Persist the empty group, so that the retention period of its offsets starts now even if the coordinator changes
+        // (KIP-211).
         if self.members.is_empty() {
             (self.protocol, self.leader) = (None, None);
             self.become_state(GroupState::Empty, rules, out);
@@ -306,14 +315,15 @@ impl ClassicGroup {
         }
         self.protocol = self.select_protocol();
         let has_joined = |id: &MemberId| self.members.get(id).is_some_and(|member| member.awaiting_join.is_some());
-        // The leader has to be a member that joined: only its answer can carry the list of the members
+        // The leader must be a member that has rejoined, because the member list is delivered in its JoinGroup response
         // (`maybeElectNewJoinedLeader`).
         if !self.leader.as_ref().is_some_and(has_joined) {
             let first = self.members.iter().find(|(_, member)| member.awaiting_join.is_some());
             self.leader = first.map(|(id, _)| id.clone());
         }
         self.become_state(GroupState::CompletingRebalance, rules, out);
-        // Members that send heartbeats but no SyncGroup would otherwise keep the group in this state for ever (KAFKA-12890).
+        // Without a sync timeout, a member that sends heartbeats but no SyncGroup request could block the rebalance forever
+        // (KAFKA-12890).
         if rules.variants.sync_timer.is_on() {
             out.timers.push((ClassicTimer::Sync, Some(self.max_rebalance_timeout())));
         }
@@ -333,8 +343,8 @@ impl ClassicGroup {
         }
     }
 
-    /// Each member votes for the assignor it prefers among those that all members support. Of several with the most votes, the
-    /// one that the first member voted for is selected.
+    /// Selects the group's assignor by vote. Each member votes for its preferred assignor among those that all members support, and
+    /// a tie goes to the earliest vote in member order.
     fn select_protocol(&self) -> Option<String> {
         let is_common = |name: &str| self.members.values().all(|member| member.supports(name));
         let vote = |member: &ClassicMember| member.protocols.iter().map(|(name, _)| name.clone()).find(|name| is_common(name));

@@ -1,6 +1,4 @@
-//! A member of a classic group.
-//!
-//! Called by: everything in this folder.
+//! The coordinator's state for one member of a classic group.
 
 use std::sync::Arc;
 
@@ -12,50 +10,50 @@ use tribunal_model::time::Duration;
 
 #[derive(Clone, Debug)]
 pub struct ClassicMember {
-    /// `group.instance.id` of a static member (KIP-345).
+    /// The `group.instance.id` of a static member (KIP-345).
     pub instance: Option<InstanceId>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client: Arc<String>,
-    /// The member is removed when it is silent for longer.
+    /// The time after which the coordinator removes a member that sends no heartbeats.
     pub session_timeout: Duration,
-    /// The member is removed when it takes longer to join a rebalance.
+    /// The maximum time that the member may take to rejoin during a rebalance.
     pub rebalance_timeout: Duration,
-    /// The assignors that the member supports, the preferred first, each with the subscription for it.
+    /// The assignors that the member supports in order of preference, each with its subscription.
     pub protocols: Vec<(String, Subscription)>,
-    /// The member's partitions in the present generation.
+    /// The member's partitions in the current generation.
     pub assignment: Vec<NamedPartition>,
-    /// Where to answer its JoinGroup, which waits for the other members.
+    /// The reply address of the member's JoinGroup request, while that request waits for the other members.
     pub awaiting_join: Option<ReplyTo>,
-    /// Where to answer its SyncGroup, which waits for the assignment.
+    /// The reply address of the member's SyncGroup request, while that request waits for the assignment.
     pub awaiting_sync: Option<ReplyTo>,
-    /// Whether it has sent SyncGroup in this generation.
+    /// Whether the member has sent a SyncGroup request in the current generation.
     pub has_synced: bool,
-    /// Whether it still waits for its first generation.
+    /// Whether the member is still waiting for its first generation.
     pub is_new: bool,
 }
 
-/// A member as it is stored (the `MemberMetadata` of Kafka's `GroupMetadataValue`).
+/// The persistent form of a classic member (`MemberMetadata` in Kafka's `GroupMetadataValue`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupMetadataMember {
     pub member: MemberId,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client: Arc<String>,
     /// See [`ClassicMember::session_timeout`].
     pub session_timeout: Duration,
     /// See [`ClassicMember::rebalance_timeout`].
     pub rebalance_timeout: Duration,
-    /// The assignors with their subscriptions, the one in use first.
+    /// The member's assignors and their subscriptions, starting with the assignor that the group selected.
     pub protocols: Vec<(String, Subscription)>,
-    /// The member's partitions.
+    /// The partitions assigned to the member.
     pub assignment: Vec<NamedPartition>,
 }
 
 record_fields!(GroupMetadataMember { member, instance, client, session_timeout, rebalance_timeout, protocols, assignment });
 
 impl ClassicMember {
-    /// A member that has just sent its first JoinGroup.
+    /// Creates a member from its first JoinGroup request.
     pub(super) fn new(request: &JoinGroupRequest) -> Self {
         Self {
             instance: request.instance.clone(),
@@ -71,7 +69,7 @@ impl ClassicMember {
         }
     }
 
-    /// Takes over what a later JoinGroup says: all of it may have changed.
+    /// Updates the member's timeouts, assignors and client ID from a later JoinGroup request.
     pub(super) fn update(&mut self, request: &JoinGroupRequest) {
         self.session_timeout = request.session_timeout;
         self.rebalance_timeout = request.rebalance_timeout;
@@ -95,8 +93,8 @@ impl ClassicMember {
     }
 
     pub(super) fn to_value(&self, id: &MemberId, protocol: Option<&str>) -> GroupMetadataMember {
-        // The assignor in use comes first. Kafka differs: it stores no other, so that after a fail-over the members support only
-        // this one until they join again.
+        // Store the selected assignor first. Kafka differs: it stores only the selected assignor, so after a failover the members
+        // support no other assignor until they rejoin.
         let mut protocols = self.protocols.clone();
         protocols.sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
         GroupMetadataMember {
@@ -110,7 +108,8 @@ impl ClassicMember {
         }
     }
 
-    /// The subscription for this assignor; empty if the member does not support it.
+    /// Returns the member's subscription for the given assignor, or an empty subscription if the member does not support that
+    /// assignor.
     #[must_use]
     pub fn subscription(&self, protocol: &str) -> Subscription {
         let supported = self.protocols.iter().find(|(name, _)| name == protocol);

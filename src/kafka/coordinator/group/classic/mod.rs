@@ -1,26 +1,35 @@
-//! A group of the classic protocol. In a rebalance all members join, one of them (the leader) computes the assignment, and each
-//! receives its part. Whenever a member comes, leaves or changes its subscription, the group rebalances again.
+//! The coordinator side of the classic group protocol.
+//!
+//! A group rebalances whenever a member joins, leaves, times out or changes its subscription. In the join phase, every member sends
+//! JoinGroup, and the coordinator holds the responses until all members have joined or the rebalance timeout expires. The
+//! coordinator then starts a new generation and chooses one member as the group leader. In the sync phase, the leader computes the
+//! assignment and submits it in a SyncGroup request. The coordinator persists the assignment and returns each member's partitions
+//! in its SyncGroup response.
 //!
 //! ```text
-//!           join                    all joined, or time over             the assignment is committed
+//!           join                    all joined, or timeout               the assignment is committed
 //! Empty ──────────▶ PreparingRebalance ──────────────▶ CompletingRebalance ──────────────▶ Stable
 //!   ▲                 ▲        │ no member joined         │ join, leave, timeout              │ join, leave, timeout
 //!   └─────────────────┼────────┘                          │                                   │
 //!                     └───────────────────────────────────┴───────────────────────────────────┘
 //! ```
 //!
-//! * `join`: JoinGroup, and the end of the join phase. `sync`: SyncGroup and the assignment. `member`: the state of a member.
-//! * `heartbeat`: Heartbeat, LeaveGroup, and session timeouts.
+//! The methods of [`ClassicGroup`] collect their side effects in a [`ClassicOutcome`], which the caller applies. The group is
+//! persisted as a [`GroupMetadataValue`] together with its assignment, not during the rebalance. A rebalance that is interrupted by
+//! a coordinator failover therefore starts over.
 //!
-//! Invariant: a member has at most one JoinGroup and one SyncGroup waiting, and each is answered. A generation has one assignment.
+//! Invariant: each member has at most one pending JoinGroup request and one pending SyncGroup request, and both receive a response.
+//! Each generation has exactly one assignment.
 //!
-//! Methods collect what is to be done in a [`ClassicOutcome`]. The group is written ([`GroupMetadataValue`]) together with its
-//! assignment, not during a rebalance: a rebalance that a fail-over interrupts starts again.
+//! Source: Kafka's `GroupMetadataManager` and `ClassicGroup`; KIP-345 (static members), KIP-394 (member IDs), KIP-814 (the return
+//! of a static leader).
 //!
-//! Called by: `coordinator/requests`, `coordinator/timers`. Source: Kafka's `GroupMetadataManager`, `ClassicGroup`; KIP-345 (static
-//! members), KIP-394 (member ids), KIP-814 (a static leader comes back).
+//! * `join` handles JoinGroup and the end of the join phase.
+//! * `sync` handles SyncGroup and the assignment.
+//! * `heartbeat` handles Heartbeat, LeaveGroup and session timeouts.
+//! * `member` defines the state of a member.
 //!
-//! Tests: situations in `tests/machines/golden/groups`; laws in `tests/machines/properties/groups.rs`.
+//! Tests: golden scripts in `tests/machines/golden/groups`; property tests in `tests/machines/properties/groups.rs`.
 
 mod heartbeat;
 mod join;
@@ -40,13 +49,13 @@ use tribunal_model::time::{Duration, Timestamp};
 
 pub use member::{ClassicMember, GroupMetadataMember};
 
-/// The inputs of a decision besides the group and the request.
+/// The configuration and time that a classic group needs to handle a request.
 #[derive(Clone, Copy, Debug)]
 pub struct ClassicRules<'a> {
     pub config: &'a BrokerConfig,
-    /// Which historical versions of Kafka's rules apply.
+    /// The variants that select current or historical Kafka behavior.
     pub variants: Variants,
-    /// The coordinator's wall clock.
+    /// The coordinator's current wall-clock time.
     pub wall: Timestamp,
 }
 
@@ -59,46 +68,46 @@ pub struct ClassicGroup {
     pub(super) leader: Option<MemberId>,
     pub(super) members: SortedMap<MemberId, ClassicMember>,
     pub(super) static_members: SortedMap<InstanceId, MemberId>,
-    /// Member ids that were handed out, but not used in a JoinGroup yet (KIP-394).
+    /// The member IDs that have been issued but not yet used in a JoinGroup request (KIP-394).
     pub(super) pending_members: SortedSet<MemberId>,
-    /// A member joined during the current initial delay: the group waits for another one.
+    /// Whether a member joined during the current initial delay, in which case the delay is extended.
     pub(super) has_new_member: bool,
-    /// The group was empty, and waits `group.initial.rebalance.delay.ms` for more members.
+    /// Whether a previously empty group is waiting `group.initial.rebalance.delay.ms` for more members.
     pub(super) is_in_initial_delay: bool,
-    /// The leader has sent the assignment of this generation, and it is not committed yet.
+    /// Whether the leader has sent an assignment for this generation that is not committed yet.
     pub(super) has_uncommitted_assignment: bool,
-    /// How long the initial delay may still be extended: in total it does not exceed the rebalance timeout.
+    /// The time by which the initial delay may still be extended without exceeding the rebalance timeout.
     pub(super) remaining_delay: Duration,
-    /// When the group came to its present state.
+    /// The time at which the group entered its current state.
     pub(super) changed_at: Timestamp,
 }
 
-/// A classic group as it is stored in `__consumer_offsets` (Kafka's `GroupMetadataValue`).
+/// The persistent form of a classic group in `__consumer_offsets` (Kafka's `GroupMetadataValue`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupMetadataValue {
     pub generation: i32,
-    /// The assignor that the members agreed on.
+    /// The assignor that the group selected.
     pub protocol: Option<String>,
     /// The member that computed the assignment.
     pub leader: Option<MemberId>,
-    /// When the group came to its state.
+    /// The time at which the group entered its current state.
     pub changed_at: Timestamp,
-    /// The members in the order of their ids.
+    /// The group's members, sorted by member ID.
     pub members: Vec<GroupMetadataMember>,
 }
 
 record_fields!(GroupMetadataValue { generation, protocol, leader, changed_at, members });
 
-/// What a classic group decided.
+/// The side effects of handling a request or timeout in a classic group.
 #[derive(Clone, Debug, Default)]
 pub struct ClassicOutcome {
-    /// The group has to be written; `replies` then wait for the commit.
+    /// Whether the group must be persisted, in which case `replies` are sent only after the write commits.
     pub writes: bool,
-    /// Answers to this request and to others that waited.
+    /// The responses to the current request and to any pending requests that have completed.
     pub replies: Vec<(ReplyTo, Response)>,
-    /// Events to emit.
+    /// The events to emit.
     pub facts: Vec<GroupFact>,
-    /// Timers to start; `None` cancels one.
+    /// The timers to update. A duration starts the timer, and `None` cancels it.
     pub timers: Vec<(ClassicTimer, Option<Duration>)>,
 }
 
@@ -106,11 +115,11 @@ pub struct ClassicOutcome {
 pub enum ClassicTimer {
     /// A member's session timeout.
     Session(MemberId),
-    /// A client has to join with the member id that it was given (KIP-394).
+    /// The deadline for a pending member to join with its assigned member ID (KIP-394).
     PendingMember(MemberId),
-    /// The join phase of a rebalance ends.
+    /// The deadline for the join phase of a rebalance.
     Join,
-    /// All members have to have sent SyncGroup.
+    /// The deadline for all members to send SyncGroup.
     Sync,
 }
 
@@ -134,7 +143,7 @@ impl ClassicGroup {
         }
     }
 
-    /// A group as it was stored: `Stable`, or `Empty`.
+    /// Restores a group from its persistent form. The restored group is either `Stable` or `Empty`.
     #[must_use]
     pub fn from_value(id: GroupId, value: &GroupMetadataValue) -> Self {
         let members: SortedMap<MemberId, ClassicMember> =
@@ -153,7 +162,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The group as it is to be stored.
+    /// Converts the group to its persistent form.
     #[must_use]
     pub fn to_value(&self) -> GroupMetadataValue {
         GroupMetadataValue {
@@ -175,7 +184,7 @@ impl ClassicGroup {
         self.generation
     }
 
-    /// The assignor that the members agreed on; `None` in an empty group.
+    /// Returns the assignor that the group selected, or `None` if the group is empty.
     #[must_use]
     pub fn protocol(&self) -> Option<&str> {
         self.protocol.as_deref()
@@ -186,19 +195,19 @@ impl ClassicGroup {
         &self.members
     }
 
-    /// Member ids that were handed out, but not used in a JoinGroup yet (KIP-394).
+    /// Returns the member IDs that have been issued but not yet used in a JoinGroup request (KIP-394).
     #[must_use]
     pub fn pending_members(&self) -> &SortedSet<MemberId> {
         &self.pending_members
     }
 
-    /// From when on the group's offsets age (KIP-211).
+    /// Returns the starting point of the retention period for the group's offsets (KIP-211).
     #[must_use]
     pub fn expiration_base(&self) -> ExpirationBase {
         match self.state {
             GroupState::Empty if self.generation > 0 => ExpirationBase::Since(self.changed_at),
-            // The group never had a member: it only stores offsets. In a stable group this concerns the topics that no member
-            // subscribes to.
+            // Retention starts at the commit time if the group has never had a member. In a stable group, this rule applies only to
+            // topics that no member subscribes to.
             GroupState::Empty | GroupState::Stable => ExpirationBase::SinceCommit,
             GroupState::PreparingRebalance
             | GroupState::CompletingRebalance
@@ -208,22 +217,22 @@ impl ClassicGroup {
         }
     }
 
-    /// Whether any member subscribes to this topic: then its offsets are kept.
+    /// Returns whether any member subscribes to the topic, in which case the topic's offsets do not expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.members.values().any(|member| member.is_subscribed_to(topic))
     }
 
-    /// The timers to start when the group was read from the log.
+    /// Returns the timers to start after the group has been loaded from the log.
     #[must_use]
     pub fn timers_after_load(&self) -> Vec<(ClassicTimer, Option<Duration>)> {
         let members = self.members.iter();
         members.map(|(id, member)| (ClassicTimer::Session(id.clone()), Some(member.session_timeout))).collect()
     }
 
-    /// Whether a member may commit offsets.
+    /// Checks whether a member may commit offsets.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, REBALANCE_IN_PROGRESS.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION or REBALANCE_IN_PROGRESS if the commit must be rejected.
     pub fn check_commit(
         &self,
         member: &MemberId,
@@ -231,7 +240,7 @@ impl ClassicGroup {
         generation: i32,
         rules: ClassicRules<'_>,
     ) -> Result<(), ErrorCode> {
-        // A consumer that assigns partitions to itself has no generation, and may use the name of an empty group.
+        // A consumer with manually assigned partitions has no generation and may commit only while the group is empty.
         if generation < 0 && self.state == GroupState::Empty {
             return Ok(());
         }
@@ -243,9 +252,9 @@ impl ClassicGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         match self.state {
-            // The generation has changed, and the member does not know its partitions yet: it has nothing to commit.
+            // The member has joined the new generation but has not received its assignment, so it has nothing to commit.
             GroupState::CompletingRebalance => Err(ErrorCode::RebalanceInProgress),
-            // While the members join again, they may still commit what they processed in the old generation.
+            // During the join phase, members may still commit the records that they processed in the old generation.
             GroupState::Stable | GroupState::PreparingRebalance => Ok(()),
             GroupState::Empty | GroupState::Dead | GroupState::Assigning | GroupState::Reconciling => {
                 Err(ErrorCode::UnknownMemberId)
@@ -253,10 +262,11 @@ impl ClassicGroup {
         }
     }
 
-    /// Errors: UNKNOWN_MEMBER_ID; FENCED_INSTANCE_ID if another process has taken over the static member (KIP-345).
+    /// Checks that the sender is a current member. Returns UNKNOWN_MEMBER_ID for an unknown member, or FENCED_INSTANCE_ID if
+    /// another process has taken over the instance ID (KIP-345).
     pub(super) fn check_member(&self, member: &MemberId, instance: Option<&InstanceId>) -> Result<(), ErrorCode> {
-        // The instance comes first: a process that was replaced has to get FENCED_INSTANCE_ID, which stops it. With
-        // UNKNOWN_MEMBER_ID it would join again, and the two processes would replace each other without end (KIP-345).
+        // Check the instance ID first, so that a replaced process receives the fatal error FENCED_INSTANCE_ID. UNKNOWN_MEMBER_ID
+        // would make that process rejoin, and the two processes would replace each other forever (KIP-345).
         if let Some(instance) = instance {
             let known = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
             return if known == member { Ok(()) } else { Err(ErrorCode::FencedInstanceId) };
@@ -264,7 +274,7 @@ impl ClassicGroup {
         if self.members.contains_key(member) { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
     }
 
-    /// The one place where the state changes.
+    /// Moves the group to a new state and emits an event. All state transitions go through this method.
     pub(super) fn become_state(&mut self, state: GroupState, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         if self.state != state {
             self.state = state;
@@ -274,7 +284,7 @@ impl ClassicGroup {
         }
     }
 
-    /// The partitions that the assignment gives to a member.
+    /// Returns the partitions assigned to a member.
     #[must_use]
     pub fn assignment(&self, member: &MemberId) -> &[NamedPartition] {
         self.members.get(member).map_or(&[], |member| &member.assignment)

@@ -1,7 +1,7 @@
-//! SyncGroup (API 14): the leader sends the assignment, it is committed, and each member receives its partitions.
+//! Handles SyncGroup (API 14) and the sync phase of a classic rebalance. The group leader sends the assignment, and the coordinator
+//! writes it to `__consumer_offsets`. Once the write is committed, each member receives its partitions in its SyncGroup response.
 //!
-//! Called by: `coordinator/requests`, `coordinator/timers`. Source: Kafka's `classicGroupSync`; KAFKA-12890 (the sync phase has a
-//! time limit).
+//! Source: Kafka's `classicGroupSync`; KAFKA-12890 (the sync phase timeout).
 
 use tribunal_model::sorted::SortedMap;
 
@@ -14,9 +14,11 @@ use tribunal_model::event::{GroupState, LeaveReason, MemberId};
 use tribunal_model::protocol::{NamedPartition, SyncGroupRequest, SyncGroupResponse};
 
 impl ClassicGroup {
-    /// Handles SyncGroup, which asks for the member's partitions and, from the leader, carries the assignment of all.
+    /// Handles a SyncGroup request, which asks for the member's partitions. The leader's request also contains the assignment for
+    /// the whole group.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL, REBALANCE_IN_PROGRESS.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION, INCONSISTENT_GROUP_PROTOCOL or REBALANCE_IN_PROGRESS if
+    /// the request is rejected.
     pub fn sync(
         &mut self,
         request: &SyncGroupRequest,
@@ -28,7 +30,7 @@ impl ClassicGroup {
         if request.generation != self.generation {
             return Err(ErrorCode::IllegalGeneration);
         }
-        // The leader may have computed the assignment with another assignor than this member expects.
+        // Reject a member that expects a different assignor from the one that the group selected.
         if request.protocol.is_some() && request.protocol != self.protocol {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
@@ -39,7 +41,7 @@ impl ClassicGroup {
                 Ok(())
             }
             GroupState::Stable => {
-                // The member did not see the answer to its SyncGroup, or sends it only now: the assignment is decided already.
+                // The assignment is already final, so respond immediately to a late or retried SyncGroup request.
                 self.reply_assignment(reply_to, &request.member, out);
                 self.cancel_sync_timer_if_all_synced(out);
                 Ok(())
@@ -56,22 +58,22 @@ impl ClassicGroup {
             member.has_synced = true;
             out.timers.push((ClassicTimer::Session(request.member.clone()), None));
         }
-        // The first assignment of a generation counts: a repeated SyncGroup of the leader must not replace what is being written.
-        // Kafka differs: it writes each of them, so that the next coordinator may load another assignment than the members
-        // received.
+        // Only the first assignment in a generation counts, so a retried SyncGroup request from the leader cannot replace the
+        // assignment being written. Kafka differs: it writes every assignment, so the next coordinator may load a different
+        // assignment from the one that the members received.
         if self.leader.as_ref() != Some(&request.member) || self.has_uncommitted_assignment {
             return;
         }
         let mut assignment: SortedMap<MemberId, Vec<NamedPartition>> = request.assignments.iter().cloned().collect();
         for (id, member) in &mut self.members {
-            // A member that the leader left out gets no partitions.
+            // A member that the leader omitted receives no partitions.
             member.assignment = assignment.remove(id).unwrap_or_default();
         }
         self.has_uncommitted_assignment = true;
         out.writes = true;
     }
 
-    /// The assignment of this generation is committed, or could not be written.
+    /// Called when the write of a generation's assignment has been committed or has failed.
     pub fn assignment_written(
         &mut self,
         generation: i32,
@@ -79,11 +81,11 @@ impl ClassicGroup {
         rules: ClassicRules<'_>,
         out: &mut ClassicOutcome,
     ) {
-        // While it was written, another rebalance may have begun: then this assignment is outdated.
+        // Ignore the result if another rebalance started while the assignment was being written.
         if generation != self.generation || self.state != GroupState::CompletingRebalance || !self.has_uncommitted_assignment {
             return;
         }
-        // The members join again: they must not use an assignment that a new coordinator would not know.
+        // If the write failed, the members must rejoin, because a new coordinator would not know about this assignment.
         if let Err(code) = written {
             self.reject_syncs(code, out);
             self.prepare_rebalance(rules, out);
@@ -97,7 +99,7 @@ impl ClassicGroup {
             let session = Some(member.session_timeout);
             if let Some(reply_to) = member.awaiting_sync.take() {
                 self.reply_assignment(reply_to, &id, out);
-                // The session was suspended while SyncGroup waited.
+                // Restart the session timer, which was suspended while the SyncGroup request was pending.
                 out.timers.push((ClassicTimer::Session(id), session));
             }
         }
@@ -111,7 +113,7 @@ impl ClassicGroup {
         out.replies.push((reply_to, answer.into()));
     }
 
-    /// Drops the assignment of this generation, and rejects every SyncGroup that waits for it.
+    /// Discards the current generation's assignment and rejects all pending SyncGroup requests.
     pub(super) fn reject_syncs(&mut self, code: ErrorCode, out: &mut ClassicOutcome) {
         self.has_uncommitted_assignment = false;
         for (id, member) in &mut self.members {
@@ -129,8 +131,8 @@ impl ClassicGroup {
         }
     }
 
-    /// The sync phase took longer than the rebalance timeout: members that have not sent SyncGroup are removed, in a stable group
-    /// too, because their partitions have no reader (KAFKA-12890).
+    /// Removes the members that did not send SyncGroup within the rebalance timeout. The timeout also applies to a stable group,
+    /// because those members' partitions would otherwise have no consumer (KAFKA-12890).
     pub fn on_sync_timeout(&mut self, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let expects_sync = matches!(self.state, GroupState::CompletingRebalance | GroupState::Stable);
         let late = self.members.iter().filter(|(_, member)| !member.has_synced).map(|(id, _)| id.clone());
@@ -145,7 +147,7 @@ impl ClassicGroup {
         self.maybe_complete_join(rules, out);
     }
 
-    /// Rejects the SyncGroup and the JoinGroup of a member that is removed or replaced.
+    /// Rejects the pending JoinGroup and SyncGroup requests of a member that is being removed or replaced.
     pub(super) fn reject_waiting(&self, id: &MemberId, member: &mut ClassicMember, code: ErrorCode, out: &mut ClassicOutcome) {
         if let Some(reply_to) = member.awaiting_sync.take() {
             out.replies.push((reply_to, refused_sync(code).into()));

@@ -1,15 +1,17 @@
-//! Classic members in a group of the consumer protocol, while its members are upgraded one after the other (KIP-848). JoinGroup,
-//! SyncGroup, Heartbeat and LeaveGroup are answered from the coordinator's target assignment: no member is the leader, and none
-//! waits for the others.
+//! Supports classic members in a consumer-protocol group during a rolling upgrade (KIP-848). The coordinator serves JoinGroup,
+//! SyncGroup, Heartbeat and LeaveGroup requests from its own target assignment, so there is no group leader and no member waits for
+//! the others.
 //!
-//! Invariant: a classic member's generation is its member epoch. A heartbeat is answered with REBALANCE_IN_PROGRESS when the member
-//! can take its next step: the group epoch is above its own, it has to revoke partitions, or those it waits for are free. It takes
-//! the step when it joins again.
+//! A classic member advances toward its target assignment only by rejoining. The coordinator therefore responds to a heartbeat with
+//! REBALANCE_IN_PROGRESS if the member's epoch is behind the group epoch, if the member must revoke partitions, or if the
+//! partitions it is waiting for have been released.
 //!
-//! Called by: `coordinator/requests`. Source: KIP-848; Kafka's `classicGroupJoinToConsumerGroup` and its siblings.
+//! Invariant: a classic member's generation equals its member epoch.
 //!
-//! Kafka differs: a classic process that replaces a static member gets the target epoch at once there, whatever it has reached;
-//! here it is reconciled like any other member.
+//! Source: Kafka's `classicGroupJoinToConsumerGroup` and related methods; KIP-848.
+//!
+//! Kafka differs: a classic process that replaces a static member immediately receives the target epoch, regardless of its
+//! reconciliation progress. The simulator reconciles such a member like any other member.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -28,10 +30,11 @@ use tribunal_model::protocol::{
 };
 
 impl ConsumerGroup {
-    /// Handles JoinGroup. `new_member_id` is for a member that has no id yet: the answer has it, with MEMBER_ID_REQUIRED (KIP-394).
+    /// Handles a JoinGroup request from a classic member. A dynamic member without an ID receives `new_member_id` in a
+    /// MEMBER_ID_REQUIRED response (KIP-394).
     ///
-    /// Errors: INVALID_SESSION_TIMEOUT, GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL, UNKNOWN_MEMBER_ID,
-    /// FENCED_INSTANCE_ID, UNRELEASED_INSTANCE_ID.
+    /// Returns INVALID_SESSION_TIMEOUT, GROUP_MAX_SIZE_REACHED, INCONSISTENT_GROUP_PROTOCOL, UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID
+    /// or UNRELEASED_INSTANCE_ID if the member cannot join.
     pub fn join(
         &self,
         request: &JoinGroupRequest,
@@ -43,7 +46,7 @@ impl ConsumerGroup {
             return Err(ErrorCode::InconsistentGroupProtocol);
         };
         let is_unknown = request.member.is_empty();
-        // The client joins with this id in a second request: otherwise each retry would add one more member (KIP-394).
+        // The client must join with its assigned ID in a second request, so that retries do not add duplicate members (KIP-394).
         if is_unknown && request.instance.is_none() {
             return Ok(Decision::only(joined(new_member_id, -1, None, Some(ErrorCode::MemberIdRequired))));
         }
@@ -83,7 +86,8 @@ impl ConsumerGroup {
         if request.protocols.iter().any(|(name, _)| is_common(name)) { Ok(()) } else { Err(ErrorCode::InconsistentGroupProtocol) }
     }
 
-    /// Returns the member as it was, and the id of the member that it replaces. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    /// Looks up a static classic member. Returns the member's previous state and the ID of any member that it replaces, or fails
+    /// with UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID.
     fn classic_static(&self, id: &MemberId, instance: &InstanceId) -> Result<(Member, Option<MemberId>), ErrorCode> {
         let present = self.static_members.get(instance).and_then(|id| self.members.get(id).map(|member| (id, member)));
         match present {
@@ -95,9 +99,9 @@ impl ConsumerGroup {
         }
     }
 
-    /// Handles SyncGroup: the answer is the member's current assignment, or REBALANCE_IN_PROGRESS.
+    /// Handles a SyncGroup request. The response contains either the member's current assignment or REBALANCE_IN_PROGRESS.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, INCONSISTENT_GROUP_PROTOCOL, ILLEGAL_GENERATION.
+    /// Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, INCONSISTENT_GROUP_PROTOCOL or ILLEGAL_GENERATION if the request is rejected.
     pub fn sync(&self, request: &SyncGroupRequest, environment: Environment<'_>) -> Result<Decision<SyncGroupResponse>, ErrorCode> {
         let (member, classic) = self.classic_member(&request.member, request.instance.as_ref())?;
         let protocol = classic.protocols.first().map(|(name, _)| name.clone());
@@ -108,8 +112,8 @@ impl ConsumerGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         let within = member.metadata.rebalance_timeout;
-        // The member has to join again. One in the state Unrevoked has done so already, and first has to learn what to revoke
-        // (`throwIfRebalanceInProgress`).
+        // A member that is behind the group epoch must rejoin. A member in the Unrevoked state has already rejoined and first needs
+        // this response to learn which partitions to revoke (`throwIfRebalanceInProgress`).
         if self.epoch() > member.current.epoch && member.current.state != MemberState::Unrevoked {
             let error = Some(ErrorCode::RebalanceInProgress);
             let mut decision = Decision::only(SyncGroupResponse { error, protocol: None, assignment: Vec::new() });
@@ -123,7 +127,8 @@ impl ConsumerGroup {
         Ok(decision)
     }
 
-    /// Handles Heartbeat. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION.
+    /// Handles a Heartbeat request from a classic member. Returns UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID or ILLEGAL_GENERATION if
+    /// the sender is not a current member.
     pub fn classic_heartbeat(&self, request: &HeartbeatRequest) -> Result<Decision<HeartbeatResponse>, ErrorCode> {
         let (member, classic) = self.classic_member(&request.member, request.instance.as_ref())?;
         let current = &member.current;
@@ -138,28 +143,28 @@ impl ConsumerGroup {
         let error = (current.epoch < self.epoch() || can_advance).then_some(ErrorCode::RebalanceInProgress);
         let mut decision = Decision::only(HeartbeatResponse { error });
         decision.timers.push(TimerUpdate::Session(request.member.clone(), classic.session_timeout));
-        // A member that sends heartbeats, but does not join, would hold up the others.
+        // Start the join timer, because a member that keeps sending heartbeats without rejoining would block the other members.
         if error.is_some() {
             decision.timers.push(TimerUpdate::Join(request.member.clone(), member.metadata.rebalance_timeout));
         }
         Ok(decision)
     }
 
-    /// Whether no other member holds any partition that the member still waits for.
+    /// Returns whether all partitions that the member is waiting for have been released by their previous owners.
     fn is_target_free(&self, id: &MemberId, member: &Member) -> bool {
-        // All of them have to be free: so the member joins once for all that it waits for, not once for each partition.
+        // Wait until all of the partitions are free, so that the member rejoins once rather than once per partition.
         let missing = self.target(id).iter().filter(|target| member.current.assigned.binary_search(target).is_err());
         missing.copied().all(|partition| self.holder(partition).is_none())
     }
 
-    /// Handles LeaveGroup: of classic members, and of an operator, who may remove members of either protocol.
+    /// Handles a LeaveGroup request from a classic member or from an operator, who may remove members of either protocol.
     #[must_use]
     pub fn classic_leave(&self, request: &LeaveGroupRequest, environment: Environment<'_>) -> Decision<LeaveGroupResponse> {
         let mut removed = SortedSet::new();
         let mut answers = Vec::new();
         for (id, instance) in &request.members {
             let leaving = match instance {
-                // An operator names a static member by its instance id alone (KIP-345).
+                // An operator identifies a static member by its instance ID alone (KIP-345).
                 Some(instance) if id.is_empty() => self.static_members.get(instance).cloned().ok_or(ErrorCode::UnknownMemberId),
                 Some(_) | None => self.any_member(id, instance.as_ref()).map(|_| id.clone()),
             };
@@ -171,13 +176,15 @@ impl ConsumerGroup {
         self.remove_members(&removed, why, environment).answering(LeaveGroupResponse { error: None, members: answers })
     }
 
-    /// Errors: UNKNOWN_MEMBER_ID (also for a member of the consumer protocol), FENCED_INSTANCE_ID.
+    /// Looks up a classic member. Returns UNKNOWN_MEMBER_ID if the member is unknown or uses the consumer protocol, and
+    /// FENCED_INSTANCE_ID if it has been replaced.
     fn classic_member(&self, id: &MemberId, instance: Option<&InstanceId>) -> Result<(&Member, &ClassicMemberMetadata), ErrorCode> {
         let member = self.any_member(id, instance)?;
         member.metadata.classic.as_ref().map(|classic| (member, classic)).ok_or(ErrorCode::UnknownMemberId)
     }
 
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    /// Looks up a member of either protocol. Returns UNKNOWN_MEMBER_ID if the member is unknown, and FENCED_INSTANCE_ID if it has
+    /// been replaced.
     fn any_member(&self, id: &MemberId, instance: Option<&InstanceId>) -> Result<&Member, ErrorCode> {
         if let Some(instance) = instance {
             let present = self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?;
@@ -188,14 +195,14 @@ impl ConsumerGroup {
         self.members.get(id).ok_or(ErrorCode::UnknownMemberId)
     }
 
-    /// The assignors that all classic members support; `None` without classic members.
+    /// Returns the assignors that all classic members support, or `None` if the group has no classic members.
     fn common_protocols(&self) -> Option<SortedSet<String>> {
         let classic = self.members.values().filter_map(|member| member.metadata.classic.as_ref());
         let supported = classic.map(|classic| classic.protocols.iter().map(|(name, _)| name.clone()).collect());
         supported.reduce(|common: SortedSet<String>, supported| common.intersection(&supported).cloned().collect())
     }
 
-    /// Of the assignors that all classic members support, the one that most of them prefer.
+    /// Returns the most preferred assignor among those that all classic members support.
     pub(super) fn common_protocol(&self) -> Option<String> {
         let common = self.common_protocols()?;
         let mut votes: SortedMap<&str, usize> = SortedMap::new();
@@ -204,7 +211,7 @@ impl ConsumerGroup {
                 *votes.entry(name).or_default() += 1;
             }
         }
-        // In reverse order, because `max_by_key` returns the last of equal ones: the first by name is selected.
+        // `max_by_key` returns the last of several equal elements, so iterate in reverse to break ties alphabetically.
         votes.iter().rev().max_by_key(|(_, votes)| *votes).map(|(name, _)| (*name).to_owned())
     }
 }
@@ -237,8 +244,8 @@ fn metadata_of(request: &JoinGroupRequest, subscription: &Subscription) -> Membe
     }
 }
 
-/// The partitions that the member owns, in order. Its own report counts if it is of the present generation, or within what the
-/// member was given; an outdated report counts as owning nothing.
+/// Returns the partitions that a classic member owns, in sorted order. The member's report is trusted if it is from the current
+/// generation or lists only partitions that the member holds. A stale report is treated as owning no partitions.
 fn owned_of(before: &Member, subscription: &Subscription, environment: Environment<'_>) -> Vec<TopicPartition> {
     let partitions = subscription.owned.iter();
     let supported = partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));

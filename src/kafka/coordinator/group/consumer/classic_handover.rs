@@ -1,6 +1,4 @@
-//! What a group keeps when it changes between the classic and the consumer protocol.
-//!
-//! Called by: `migration`, `coordinator/handover`.
+//! The state that a group carries over when it migrates between the classic protocol and the consumer protocol.
 
 use std::sync::Arc;
 
@@ -9,33 +7,33 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::Subscription;
 use tribunal_model::time::Duration;
 
-/// A classic group that is being upgraded to the consumer protocol, or the result of a downgrade.
+/// A snapshot of a classic group, used as the input of an upgrade or the result of a downgrade.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClassicHandover {
-    /// The generation, which is also the group epoch.
+    /// The classic generation, which corresponds to the group epoch.
     pub generation: i32,
-    /// The assignor in use, which all members support.
+    /// The selected assignor, which all members support.
     pub protocol: String,
-    /// The members in the order of their ids.
+    /// The group's members, sorted by member ID.
     pub members: Vec<HandoverMember>,
-    /// Whether the classic group has to rebalance at once, because a member left and its partitions have no reader.
+    /// Whether the classic group must rebalance immediately because a member left and its partitions have no consumer.
     pub rebalances: bool,
 }
 
-/// A classic member of such a group.
+/// A classic member of a group that is migrating between protocols.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HandoverMember {
     pub member: MemberId,
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client: Arc<String>,
-    /// The member is removed when it is silent for longer.
+    /// The time after which the coordinator removes a member that sends no heartbeats.
     pub session_timeout: Duration,
-    /// The member is removed when it takes longer to join a rebalance.
+    /// The maximum time that the member may take to rejoin during a rebalance.
     pub rebalance_timeout: Duration,
-    /// The assignors it supports, each with the subscription for it.
+    /// The assignors that the member supports, each with its subscription.
     pub protocols: Vec<(String, Subscription)>,
-    /// Its partitions.
+    /// The partitions assigned to the member.
     pub assignment: Vec<TopicPartition>,
 }

@@ -1,10 +1,8 @@
-//! Who may commit and fetch the offsets of a group of the consumer protocol (KIP-848).
+//! Validates offset commits and offset fetches for a consumer-protocol group (KIP-848).
 //!
-//! Invariant: a commit needs the member's present epoch, or one in which it had the partition already, and still has it (KIP-1251). So a
-//! member that has lost a partition, and does not know it yet, cannot overwrite the commits of the new owner; and one that has only got
-//! more partitions since, or whose heartbeat overtook its commit, is not refused.
-//!
-//! Called by: `coordinator/commits`.
+//! Invariant: a commit must carry the member's current epoch, or an earlier epoch since which the member has continuously held each
+//! committed partition (KIP-1251). A member that has lost a partition without noticing therefore cannot overwrite the new owner's
+//! commits. A commit is still accepted if the member has only gained partitions, or if a heartbeat overtook the commit.
 
 use super::state::ConsumerGroup;
 use tribunal_model::error::ErrorCode;
@@ -13,18 +11,19 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::MemberEpoch;
 
 impl ConsumerGroup {
-    /// Whether offsets may be committed with this member id and epoch. A client that is no member (epoch below 0) may commit while
-    /// the group is empty.
+    /// Checks whether offsets may be committed with the given member ID and epoch. A client that is not a member sends a negative
+    /// epoch and may commit only while the group is empty.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, STALE_MEMBER_EPOCH; ILLEGAL_GENERATION for a classic member.
+    /// Returns UNKNOWN_MEMBER_ID for an unknown member. Returns STALE_MEMBER_EPOCH for an invalid epoch, or ILLEGAL_GENERATION if
+    /// the member uses the classic protocol.
     pub fn check_commit(
         &self,
         member: &MemberId,
         epoch: i32,
         mut partitions: impl Iterator<Item = TopicPartition>,
     ) -> Result<(), ErrorCode> {
-        // An operator, or a consumer that assigns partitions to itself. With members in the group it would change offsets that
-        // they rely on.
+        // A negative epoch indicates an operator or a consumer with manually assigned partitions. Such a client must not change
+        // offsets that active members rely on.
         if epoch < 0 && self.members.is_empty() {
             return Ok(());
         }
@@ -34,7 +33,8 @@ impl ConsumerGroup {
         if partitions.all(had_it) { Ok(()) } else { checked }
     }
 
-    /// Whether offsets may be fetched: always without a member id. Errors: as for a commit.
+    /// Checks whether the sender may fetch offsets. A request without a member ID is always allowed, and other requests can fail
+    /// with the same errors as a commit.
     pub fn check_fetch(&self, member: Option<&MemberEpoch>) -> Result<(), ErrorCode> {
         match member {
             None => Ok(()),
@@ -45,8 +45,8 @@ impl ConsumerGroup {
 
     fn check_member_epoch(&self, member: &MemberId, epoch: i32) -> Result<(), ErrorCode> {
         let member = self.members.get(member).ok_or(ErrorCode::UnknownMemberId)?;
-        // Equal, not at least: in a lower epoch a partition may have been taken from the member; a higher one was never given
-        // out.
+        // The epoch must match exactly. A lower epoch may predate the revocation of a partition, and a higher epoch was never
+        // issued.
         if member.current.epoch == epoch {
             Ok(())
         } else if member.is_classic() {

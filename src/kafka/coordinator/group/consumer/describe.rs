@@ -1,4 +1,4 @@
-//! ConsumerGroupDescribe (API 69, KIP-848). Called by: `coordinator/admin`.
+//! Builds the group description for ConsumerGroupDescribe (API 69, KIP-848).
 
 use super::Environment;
 use super::state::ConsumerGroup;
@@ -8,7 +8,8 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{DescribedGroup, DescribedMember, NamedPartition};
 
 impl ConsumerGroup {
-    /// Partitions of deleted topics are left out: they have no name any more.
+    /// Describes the group and its members. Partitions of deleted topics are omitted, because their topic names are no longer
+    /// known.
     #[must_use]
     pub fn describe(&self, environment: Environment<'_>) -> DescribedGroup {
         let named = |partitions: &[TopicPartition]| -> Vec<NamedPartition> {

@@ -1,4 +1,5 @@
-//! The events of a group's decisions, which are emitted when the records are appended. Called by: everything in this folder.
+//! Builds the events that describe changes to a consumer-protocol group. The coordinator emits these events when it appends the
+//! corresponding records.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use crate::coordinator::assignor::Assignor;
 use tribunal_model::event::{AssignmentFacts, GroupFact, MemberFacts, MemberId};
 use tribunal_model::ids::TopicPartition;
 
-/// A member joined. Its pattern is listed among its topics.
+/// Builds the event for a member that has joined. A subscribed pattern is listed among the member's topics.
 pub(super) fn joined(group: &ConsumerGroup, member: &MemberId, metadata: &MemberMetadata) -> GroupFact {
     let topics = metadata.topics.iter().chain(&metadata.pattern).cloned().collect();
     let facts =
@@ -16,7 +17,7 @@ pub(super) fn joined(group: &ConsumerGroup, member: &MemberId, metadata: &Member
     GroupFact::MemberJoined { group: group.id.clone(), member: Arc::new(facts) }
 }
 
-/// There is a new target assignment.
+/// Builds the event for a new target assignment.
 pub(super) fn assignment_decided(
     group: &ConsumerGroup,
     epoch: i32,
@@ -27,7 +28,8 @@ pub(super) fn assignment_decided(
     GroupFact::AssignmentDecided { group: group.id.clone(), assignment: Arc::new(facts) }
 }
 
-/// A member reached another epoch, or holds other partitions (those it has not revoked yet included). `None` if neither changed.
+/// Builds the event for a change to a member's epoch or held partitions, including partitions pending revocation. Returns `None` if
+/// nothing changed.
 pub(super) fn reconciled(group: &ConsumerGroup, id: &MemberId, current: &CurrentAssignment) -> Option<GroupFact> {
     let in_order = |current: &CurrentAssignment| {
         let mut held: Vec<TopicPartition> = current.held().collect();

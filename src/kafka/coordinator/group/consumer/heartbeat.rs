@@ -1,17 +1,20 @@
-//! ConsumerGroupHeartbeat (API 68): a member joins, reports that it is alive, revokes or receives partitions, or leaves (KIP-848).
+//! Handles ConsumerGroupHeartbeat (API 68, KIP-848). A member uses this single request to join the group, keep its session alive,
+//! acknowledge revocations, receive partitions and leave.
 //!
-//! Invariant: a member whose epoch is not the present one is fenced. Two exceptions: epoch 0, with which a fenced member joins
-//! again under its old id (KAFKA-19233); and the epoch before, if the member owns no more than it may, because then it missed the
-//! last answer. An instance id belongs to one process at a time, until that leaves with epoch -2 or its session ends.
+//! Invariant: the coordinator fences a member that does not send its current epoch, with two exceptions. A fenced member may rejoin
+//! under its old ID with epoch 0 (KAFKA-19233). A member that missed the last response may send its previous epoch, provided that
+//! it owns only partitions in its current assignment.
 //!
-//! Called by: `coordinator/requests`. Source: KIP-848; Kafka's `GroupMetadataManager.consumerGroupHeartbeat`.
+//! Invariant: an instance ID belongs to one process until that process leaves with epoch -2 or its session expires.
 //!
-//! Kafka differs: when a static member did not see the answer to its join and joins again under its own id, Kafka refuses it with
-//! UNRELEASED_INSTANCE_ID until its session ends; here it is recognized.
+//! Source: Kafka's `GroupMetadataManager.consumerGroupHeartbeat`; KIP-848.
 //!
-//! Kafka differs: Kafka sends a new assignment once. If that answer goes to a connection which the member has given up (its
-//! heartbeat was late, or arrived twice), the member never learns of the partition, which has no reader although the group looks
-//! stable. Here each answer has the assignment until the member has reported to own exactly that.
+//! Kafka differs: if a static member misses its join response and retries with the same member ID, Kafka returns
+//! UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the retry and accepts it.
+//!
+//! Kafka differs: it sends a new assignment only once. If a late or duplicate heartbeat causes that response to go to an abandoned
+//! connection, the member never learns of its new partitions, which have no consumer even though the group appears stable. The
+//! simulator repeats the assignment in every response until the member reports owning exactly those partitions.
 
 use std::sync::Arc;
 
@@ -28,15 +31,16 @@ use tribunal_model::event::{InstanceId, MemberId};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
-/// A decision with the answer to a heartbeat.
+/// A [`Decision`] that contains a ConsumerGroupHeartbeat response.
 pub type HeartbeatDecision = Decision<ConsumerGroupHeartbeatResponse>;
 
 impl ConsumerGroup {
-    /// Handles a heartbeat. If the group does not exist, the caller passes a heartbeat with epoch 0 to [`ConsumerGroup::new`], and
-    /// answers any other with GROUP_ID_NOT_FOUND.
+    /// Handles a ConsumerGroupHeartbeat request. If the group does not exist, the caller creates it with [`ConsumerGroup::new`] for
+    /// a heartbeat with epoch 0 and returns GROUP_ID_NOT_FOUND for any other epoch.
     ///
-    /// Errors: INVALID_REQUEST, UNSUPPORTED_ASSIGNOR, INVALID_REGULAR_EXPRESSION, GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID,
-    /// FENCED_MEMBER_EPOCH, FENCED_INSTANCE_ID, UNRELEASED_INSTANCE_ID.
+    /// Returns INVALID_REQUEST, UNSUPPORTED_ASSIGNOR or INVALID_REGULAR_EXPRESSION if the request is invalid. Returns
+    /// GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID if the member
+    /// is rejected.
     pub fn heartbeat(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -58,14 +62,15 @@ impl ConsumerGroup {
         let before = Arc::clone(&update.before.current);
         let mut decision = update_member(self, update, environment)?;
         let session = environment.timings.session_timeout;
-        // Each heartbeat restarts the session, whatever else it changes.
+        // Every accepted heartbeat restarts the session timer.
         decision.timers.push(TimerUpdate::Session(request.member.clone(), session));
         let current = Arc::clone(&decision.answer);
         let knows_assignment = self.knows_assignment(request, &current);
         Ok(decision.answering(answer(request, &before, &current, knows_assignment, environment)))
     }
 
-    /// Whether the partitions that the member reports now, or reported last, are its assignment. True before its first report.
+    /// Returns whether the member's most recently reported partitions match its current assignment. Returns `true` if the member
+    /// has not reported any partitions yet.
     fn knows_assignment(&self, request: &ConsumerGroupHeartbeatRequest, current: &CurrentAssignment) -> bool {
         match &request.owned {
             Some(owned) => {
@@ -77,10 +82,11 @@ impl ConsumerGroup {
         }
     }
 
-    /// Errors: GROUP_MAX_SIZE_REACHED; as in Kafka, also for a static member that returns under another member id.
+    /// Returns GROUP_MAX_SIZE_REACHED if a new member tries to join a full group. As in Kafka, a static member that returns with a
+    /// different member ID counts as a new member.
     fn check_size(&self, request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
         let is_full = u32::try_from(self.members.len()).is_ok_and(|size| size >= environment.config.group_consumer_max_size);
-        // Members that are known keep their place if the limit is lowered.
+        // Existing members stay in the group even if the size limit is lowered.
         let is_new = request.epoch == JOIN_GROUP_MEMBER_EPOCH && !self.members.contains_key(&request.member);
         if is_full && is_new { Err(ErrorCode::GroupMaxSizeReached) } else { Ok(()) }
     }
@@ -100,7 +106,7 @@ impl ConsumerGroup {
         Ok(MemberUpdate { id, before, replaces, metadata, owned })
     }
 
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH.
+    /// Returns a dynamic member's state before the request, or fails with UNKNOWN_MEMBER_ID or FENCED_MEMBER_EPOCH.
     fn dynamic_member(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -116,9 +122,9 @@ impl ConsumerGroup {
         }
     }
 
-    /// Returns the member as it was, and the id of the member that it replaces.
+    /// Returns a static member's state before the request, and the ID of any member that it replaces.
     ///
-    /// Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, FENCED_MEMBER_EPOCH, UNRELEASED_INSTANCE_ID.
+    /// Fails with UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, FENCED_MEMBER_EPOCH or UNRELEASED_INSTANCE_ID if the member is rejected.
     fn static_member_update(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -137,12 +143,12 @@ impl ConsumerGroup {
             check_epoch(&member.current, request.epoch, owned)?;
             return Ok((member.clone(), None));
         }
-        // It joins again: it did not see the answer to its join, or was fenced.
+        // The existing member is rejoining because it missed its join response or was fenced.
         if *id == request.member && !member.has_left_temporarily() {
             return Ok((member.clone(), None));
         }
-        // The old process is still alive, as far as is known: the new one has to wait until it leaves or its session ends. During
-        // an upgrade a member of the consumer protocol may take over from a classic one at once.
+        // The old process still appears to be alive, so the new process must wait until the old process leaves or its session
+        // expires. During an upgrade, a consumer-protocol member may replace a classic member immediately.
         if !member.has_left_temporarily() && !member.is_classic() {
             return Err(ErrorCode::UnreleasedInstanceId);
         }
@@ -150,7 +156,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Errors: INVALID_REQUEST, UNSUPPORTED_ASSIGNOR.
+/// Validates the fields of a heartbeat. Returns INVALID_REQUEST or UNSUPPORTED_ASSIGNOR if the request is invalid.
 fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_>) -> Result<(), ErrorCode> {
     let is_empty = |text: &Option<String>| text.as_ref().is_some_and(String::is_empty);
     let has_empty_instance = request.instance.as_ref().is_some_and(|instance| instance.is_empty());
@@ -162,7 +168,7 @@ fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_
         LEAVE_GROUP_STATIC_MEMBER_EPOCH if request.instance.is_none() => return Err(ErrorCode::InvalidRequest),
         LEAVE_GROUP_STATIC_MEMBER_EPOCH | LEAVE_GROUP_MEMBER_EPOCH => return Ok(()),
         JOIN_GROUP_MEMBER_EPOCH => {
-            // A member that joins owns nothing: its former partitions may have other owners by now.
+            // A joining member must not own any partitions, because its previous partitions may have been reassigned.
             let owns_nothing = request.owned.as_ref().is_some_and(Vec::is_empty);
             let has_no_subscription = request.topics.is_none() && request.pattern.is_none();
             if request.rebalance_timeout.is_none() || !owns_nothing || has_no_subscription {
@@ -176,10 +182,10 @@ fn validate(request: &ConsumerGroupHeartbeatRequest, environment: Environment<'_
     if is_known { Ok(()) } else { Err(ErrorCode::UnsupportedAssignor) }
 }
 
-/// Errors: FENCED_MEMBER_EPOCH.
+/// Returns FENCED_MEMBER_EPOCH unless the member may use the given epoch.
 fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&[TopicPartition]>) -> Result<(), ErrorCode> {
-    // The answer with the new epoch was lost. The member may go on if it owns nothing that the new epoch has taken from it
-    // (KIP-848).
+    // If the response with the new epoch was lost, the member may continue as long as it owns only partitions in its current
+    // assignment (KIP-848).
     let has_missed_last_answer = epoch == current.previous_epoch
         && owned.is_some_and(|owned| owned.iter().all(|partition| current.assigned.binary_search(partition).is_ok()));
     if epoch == current.epoch || epoch == JOIN_GROUP_MEMBER_EPOCH || (epoch < current.epoch && has_missed_last_answer) {
@@ -189,8 +195,8 @@ fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&[TopicPar
     }
 }
 
-/// The member's subscription and settings after this request, which may leave out what has not changed; `None` if nothing has.
-/// A member that used the classic protocol uses the consumer protocol from now on.
+/// Merges a heartbeat, which may omit unchanged fields, into the member's metadata. Returns `None` if nothing changed. A classic
+/// member that sends this heartbeat switches to the consumer protocol.
 fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) -> Option<MemberMetadata> {
     let old = &*before.metadata;
     let has_no_changes = request.rack.is_none()
@@ -207,7 +213,7 @@ fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) ->
         topics.dedup();
         topics
     });
-    // An empty pattern ends the subscription by pattern; a missing one means that nothing has changed.
+    // An empty pattern removes the pattern subscription, whereas an omitted pattern leaves it unchanged.
     let pattern = match &request.pattern {
         Some(pattern) => Some(pattern.clone()).filter(|pattern| !pattern.is_empty()),
         None => old.pattern.clone(),
@@ -226,7 +232,8 @@ fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) ->
     (is_joining || metadata != *old).then_some(metadata)
 }
 
-/// The answer has the assignment if the member joins, sends a full request, or does not know its present assignment.
+/// Builds a heartbeat response. The response includes the assignment if the member is joining, sent a full request, or may not know
+/// its current assignment.
 fn answer(
     request: &ConsumerGroupHeartbeatRequest,
     before: &CurrentAssignment,

@@ -1,10 +1,9 @@
-//! A member leaves a group of the consumer protocol: by request, after a timeout, or removed by an operator (KIP-848, KIP-345).
+//! Removes members from a consumer-protocol group when they leave, time out or are removed by an operator (KIP-848, KIP-345). A
+//! static member that leaves with epoch -2 keeps its partitions until its session expires. If only classic members remain, the
+//! group is downgraded to a classic group (see `migration`).
 //!
-//! Invariant: the batch that removes a member also raises the group epoch, so that the next heartbeat of any member computes a new
-//! target assignment. A static member that leaves with epoch -2 keeps its partitions until its session ends. If only classic
-//! members are left, the group becomes a classic one (`migration`).
-//!
-//! Called by: `heartbeat`, `classic`, `coordinator/timers`.
+//! Invariant: the batch that removes a member also bumps the group epoch, so the next heartbeat from any member triggers a new
+//! target assignment.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
@@ -19,7 +18,8 @@ use tribunal_model::event::{GroupFact, LeaveReason, MemberId};
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 
 impl ConsumerGroup {
-    /// Handles a heartbeat with epoch -1 or -2. Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID.
+    /// Handles a heartbeat that leaves the group with epoch -1 or -2. Returns UNKNOWN_MEMBER_ID or FENCED_INSTANCE_ID if the sender
+    /// is not a current member.
     pub(super) fn leave(
         &self,
         request: &ConsumerGroupHeartbeatRequest,
@@ -29,7 +29,7 @@ impl ConsumerGroup {
             None => &request.member,
             Some(instance) => self.static_members.get(instance).ok_or(ErrorCode::UnknownMemberId)?,
         };
-        // Another process has taken over the instance id: the old one must not remove it from the group.
+        // A replaced process must not remove the member that has taken over its instance ID.
         if *id != request.member {
             return Err(ErrorCode::FencedInstanceId);
         }
@@ -47,7 +47,7 @@ impl ConsumerGroup {
         let current = CurrentAssignment {
             epoch: LEAVE_GROUP_STATIC_MEMBER_EPOCH,
             previous_epoch: member.current.epoch,
-            // Its process has ended: no partition is left that it could revoke.
+            // The member's process has stopped, so no revocations remain pending.
             revoking: Vec::new(),
             ..(*member.current).clone()
         }
@@ -59,7 +59,7 @@ impl ConsumerGroup {
         Ok(decision)
     }
 
-    /// The timers to start when the group was read from the log. Each runs in full.
+    /// Returns the timers to start after the group has been loaded from the log. Each timer restarts with its full duration.
     #[must_use]
     pub fn timers_after_load(&self, environment: Environment<'_>) -> Vec<TimerUpdate> {
         let mut updates = Vec::new();
@@ -69,7 +69,7 @@ impl ConsumerGroup {
                 Some(classic) => updates.push(TimerUpdate::Session(id.clone(), classic.session_timeout)),
                 None => updates.push(TimerUpdate::Session(id.clone(), environment.timings.session_timeout)),
             }
-            // A classic member's time to join begins with the next heartbeat that asks it to.
+            // A classic member's join timer starts only when a heartbeat response asks the member to rejoin.
             if member.current.state == MemberState::Unrevoked && !member.is_classic() {
                 updates.push(TimerUpdate::Rebalance(id.clone(), within));
             }
@@ -77,33 +77,34 @@ impl ConsumerGroup {
         updates
     }
 
-    /// A member was silent for its session timeout; `None` if it is no member any more.
+    /// Removes a member whose session has expired. Returns `None` if the member has already left.
     #[must_use]
     pub fn on_session_timeout(&self, member: &MemberId, environment: Environment<'_>) -> Option<Decision<()>> {
         self.members.get(member)?;
         Some(self.remove_members(&SortedSet::from([member.clone()]), LeaveReason::SessionExpired, environment))
     }
 
-    /// A member had to revoke partitions by now; `None` if it has, or is no member any more.
+    /// Removes a member that did not revoke its partitions within the rebalance timeout. Returns `None` if the member has revoked
+    /// them or has already left.
     #[must_use]
     pub fn on_rebalance_timeout(&self, member: &MemberId, environment: Environment<'_>) -> Option<Decision<()>> {
         self.members.get(member).filter(|member| member.current.state == MemberState::Unrevoked)?;
         Some(self.remove_members(&SortedSet::from([member.clone()]), LeaveReason::RebalanceTimedOut, environment))
     }
 
-    /// A classic member had to send JoinGroup or SyncGroup by now; `None` if it is no member any more.
+    /// Removes a classic member that did not send JoinGroup or SyncGroup in time. Returns `None` if the member has already left.
     #[must_use]
     pub fn on_classic_timeout(&self, member: &MemberId, environment: Environment<'_>) -> Option<Decision<()>> {
         self.members.get(member).filter(|member| member.is_classic())?;
         Some(self.remove_members(&SortedSet::from([member.clone()]), LeaveReason::RebalanceTimedOut, environment))
     }
 
-    /// Removes members, and raises the group epoch.
+    /// Removes the given members and bumps the group epoch.
     #[must_use]
     pub fn remove_members(&self, removed: &SortedSet<MemberId>, why: LeaveReason, environment: Environment<'_>) -> Decision<()> {
         let mut decision = Decision::only(());
         for member in removed {
-            // The record of the member comes last: Kafka's replay rejects it while the member still has an assignment.
+            // Write the member tombstone last, because Kafka's replay rejects it while the member still has an assignment.
             decision.records.push(ConsumerRecord::Current(member.clone(), None));
             decision.records.push(ConsumerRecord::Target(member.clone(), None));
             decision.records.push(ConsumerRecord::Member(member.clone(), None));
@@ -114,8 +115,8 @@ impl ConsumerGroup {
             return decision;
         }
         migration::downgrade_if_only_classic_are_left(self, &mut decision, migration::DowngradeCause::MemberLeft, environment);
-        // The classic group takes the epoch as its generation. It has to be the one that the members know: then their heartbeats
-        // are answered with REBALANCE_IN_PROGRESS, not with ILLEGAL_GENERATION.
+        // Do not bump the epoch on a downgrade, because it becomes the classic generation. If the generation did not match the
+        // members' epoch, their heartbeats would fail with ILLEGAL_GENERATION instead of REBALANCE_IN_PROGRESS.
         if decision.downgrade.is_some() {
             return decision;
         }

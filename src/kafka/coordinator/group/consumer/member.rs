@@ -1,10 +1,8 @@
-//! A member of a group of the consumer protocol: its subscription, its current assignment and its epoch (KIP-848).
+//! The coordinator's state for one member of a consumer-protocol group (KIP-848). The member's metadata and current assignment are
+//! each stored in an [`Arc`], so a heartbeat that changes nothing copies nothing.
 //!
-//! Invariant: `assigned` and `revoking` have no partition in common; a member that is `Unrevoked` has partitions to revoke. A
-//! member's epoch only rises, except to [`LEAVE_GROUP_STATIC_MEMBER_EPOCH`]. Both parts are in an [`Arc`], so that a heartbeat
-//! that changes nothing copies nothing.
-//!
-//! Called by: everything in this folder.
+//! Invariant: `assigned` and `revoking` are disjoint, and a member in the `Unrevoked` state has at least one partition to revoke. A
+//! member's epoch never decreases, except to [`LEAVE_GROUP_STATIC_MEMBER_EPOCH`].
 
 use std::sync::Arc;
 
@@ -13,101 +11,101 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::Subscription;
 use tribunal_model::time::Duration;
 
-/// The member epoch of a heartbeat that joins the group.
+/// The member epoch that a member sends in a heartbeat to join the group.
 pub const JOIN_GROUP_MEMBER_EPOCH: i32 = 0;
-/// The member epoch of a heartbeat that leaves the group.
+/// The member epoch that a member sends in a heartbeat to leave the group.
 pub const LEAVE_GROUP_MEMBER_EPOCH: i32 = -1;
-/// The member epoch of a heartbeat with which a static member leaves temporarily: it keeps its partitions for its session timeout.
+/// The member epoch that a static member sends to leave temporarily. The member keeps its partitions until its session expires.
 pub const LEAVE_GROUP_STATIC_MEMBER_EPOCH: i32 = -2;
 
-/// A member of a group of the consumer protocol.
+/// A member of a consumer-protocol group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// Its subscription and settings.
+    /// The member's subscription and settings.
     pub metadata: Arc<MemberMetadata>,
-    /// Its epoch, and the partitions that it may own.
+    /// The member's epoch and current assignment.
     pub current: Arc<CurrentAssignment>,
 }
 
-/// A member's subscription and settings, as of its last heartbeat that changed them (`ConsumerGroupMemberMetadataValue`).
+/// A member's subscription and settings, as reported in its heartbeats (`ConsumerGroupMemberMetadataValue`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberMetadata {
-    /// `group.instance.id` of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance: Option<InstanceId>,
-    /// `client.rack`.
+    /// The member's `client.rack`.
     pub rack: Option<String>,
-    /// `client.id`.
+    /// The member's `client.id`.
     pub client: Arc<String>,
-    /// How long it may take to revoke partitions.
+    /// The maximum time that the member may take to revoke partitions.
     pub rebalance_timeout: Duration,
-    /// The topics it subscribes to by name, in order, each once.
+    /// The topics that the member subscribes to by name, sorted and without duplicates.
     pub topics: Vec<String>,
-    /// The regular expression of the topics it subscribes to besides.
+    /// The regular expression that selects additional subscribed topics.
     pub pattern: Option<String>,
-    /// The assignor it prefers (`group.remote.assignor`).
+    /// The member's preferred assignor (`group.remote.assignor`).
     pub assignor: Option<String>,
-    /// Set if the member uses the classic protocol.
+    /// The additional metadata of a member that uses the classic protocol.
     pub classic: Option<ClassicMemberMetadata>,
 }
 
-/// What is stored in addition of a member that uses the classic protocol in a group of the consumer protocol.
+/// The additional metadata stored for a classic member of a consumer-protocol group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClassicMemberMetadata {
-    /// The member is removed when it is silent for longer.
+    /// The time after which the coordinator removes a member that sends no heartbeats.
     pub session_timeout: Duration,
-    /// The assignors it supports, the preferred first, each with the subscription for it.
+    /// The assignors that the member supports in order of preference, each with its subscription.
     pub protocols: Vec<(String, Subscription)>,
 }
 
-/// A member's epoch and the partitions that it may own (`ConsumerGroupCurrentMemberAssignmentValue`).
+/// A member's epoch and the partitions that it is allowed to own (`ConsumerGroupCurrentMemberAssignmentValue`).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CurrentAssignment {
     /// The member epoch.
     pub epoch: i32,
-    /// The epoch before: the member still sends it if the answer with the new one was lost.
+    /// The previous member epoch, which the member still sends if the response with the new epoch was lost.
     pub previous_epoch: i32,
-    /// What the coordinator waits for.
+    /// The member's reconciliation state.
     pub state: MemberState,
-    /// The partitions it may own, in order.
+    /// The partitions that the member is allowed to own, in sorted order.
     pub assigned: Vec<TopicPartition>,
-    /// The partitions it has to revoke before another member gets them, in order.
+    /// The partitions that the member must revoke before they can be reassigned, in sorted order.
     pub revoking: Vec<TopicPartition>,
-    /// The member epoch in which it got each of both, in order (KIP-1251).
+    /// The member epoch in which each partition in `assigned` and `revoking` was assigned, sorted by partition (KIP-1251).
     pub since: Vec<(TopicPartition, i32)>,
 }
 
-/// What stands between a member and its target assignment.
+/// A member's progress toward its target assignment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MemberState {
-    /// Nothing: it has the target assignment of its epoch.
+    /// The member has the complete target assignment for its epoch.
     #[default]
     Stable,
-    /// It has to revoke partitions.
+    /// The member must revoke partitions before it can advance.
     Unrevoked,
-    /// It waits for partitions that other members have to revoke.
+    /// The member is waiting for other members to revoke partitions in its target assignment.
     Unreleased,
 }
 
 impl Member {
-    /// A member that joins, without partitions.
+    /// Creates a joining member that has no partitions.
     #[must_use]
     pub fn new() -> Self {
         Self { metadata: Arc::default(), current: Arc::default() }
     }
 
-    /// Whether it uses the classic protocol.
+    /// Returns whether the member uses the classic protocol.
     #[must_use]
     pub fn is_classic(&self) -> bool {
         self.metadata.classic.is_some()
     }
 
-    /// Whether it has the whole target assignment of this epoch.
+    /// Returns whether the member has its complete target assignment for the given epoch.
     #[must_use]
     pub fn is_reconciled_to(&self, target_epoch: i32) -> bool {
         self.current.state == MemberState::Stable && self.current.epoch == target_epoch
     }
 
-    /// The member that replaces this one under the same instance id: it takes over the partitions, and joins with epoch 0.
+    /// Creates the replacement for a static member. The replacement inherits the member's partitions and joins with epoch 0.
     #[must_use]
     pub(super) fn successor(&self) -> Self {
         let current = CurrentAssignment {
@@ -119,7 +117,7 @@ impl Member {
         Self { metadata: Arc::clone(&self.metadata), current: Arc::new(current.dated(&self.current)) }
     }
 
-    /// Whether it is a static member that left temporarily.
+    /// Returns whether this member is a static member that has left temporarily.
     #[must_use]
     pub fn has_left_temporarily(&self) -> bool {
         self.current.epoch == LEAVE_GROUP_STATIC_MEMBER_EPOCH
@@ -133,19 +131,20 @@ impl Default for Member {
 }
 
 impl CurrentAssignment {
-    /// The partitions that no other member may get: those it may own, and those it has not revoked yet.
+    /// Returns the partitions that cannot be assigned to another member because this member owns them or has not revoked them yet.
     pub fn held(&self) -> impl Iterator<Item = TopicPartition> {
         self.assigned.iter().chain(&self.revoking).copied()
     }
 
-    /// The member epoch in which the member got a partition that it holds.
+    /// Returns the member epoch in which a held partition was assigned to the member.
     #[must_use]
     pub fn held_since(&self, partition: TopicPartition) -> Option<i32> {
         let index = self.since.binary_search_by_key(&partition, |(held, _)| *held).ok()?;
         self.since.get(index).map(|(_, epoch)| *epoch)
     }
 
-    /// The assignment with the epochs of its partitions: the present one for those that were not held `before`.
+    /// Records the epoch in which each held partition was assigned. Partitions that were not held in `before` get the current
+    /// epoch.
     #[must_use]
     pub fn dated(mut self, before: &Self) -> Self {
         let mut since: Vec<_> = self.held().map(|held| (held, before.held_since(held).unwrap_or(self.epoch))).collect();

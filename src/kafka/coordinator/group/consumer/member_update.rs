@@ -1,13 +1,15 @@
-//! What a heartbeat or a JoinGroup changes in a group (KIP-848):
+//! Updates a consumer-protocol group in response to a ConsumerGroupHeartbeat or JoinGroup request (KIP-848). The coordinator
+//! performs four steps:
 //!
-//! 1. The member's subscription and settings are stored if they changed.
-//! 2. If its subscription or the subscribed topics changed, the group epoch rises.
-//! 3. If the group epoch is above the target epoch, a new target assignment is computed, unless the last one is too recent.
-//! 4. The member moves one step towards its target assignment (`reconcile`).
+//! 1. The coordinator stores the member's subscription and settings if they have changed.
+//! 2. If the subscription or the metadata of the subscribed topics has changed, the coordinator bumps the group epoch.
+//! 3. If the group epoch is ahead of the target epoch, the coordinator computes a new target assignment, unless the previous
+//!    assignment is too recent.
+//! 4. The coordinator moves the member one step toward its target assignment (see `reconcile`).
 //!
-//! Invariant: a decision that changes nothing has no records.
+//! Invariant: a request that changes nothing produces no records.
 //!
-//! Called by: `heartbeat`, `classic`. Source: Kafka's `GroupMetadataManager`, `TargetAssignmentBuilder`.
+//! Source: Kafka's `GroupMetadataManager` and `TargetAssignmentBuilder`.
 
 use std::sync::Arc;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -24,20 +26,21 @@ use tribunal_model::event::{GroupFact, LeaveReason, MemberId};
 use tribunal_model::ids::{TopicId, TopicPartition};
 use tribunal_model::pattern::Pattern;
 
-/// What a request says about a member.
+/// The changes that a request makes to one member.
 pub(super) struct MemberUpdate {
     pub(super) id: MemberId,
-    /// The member before the request.
+    /// The member's state before the request.
     pub(super) before: Member,
-    /// The static member that it replaces.
+    /// The ID of the static member that this member replaces, if any.
     pub(super) replaces: Option<MemberId>,
-    /// Its subscription and settings, if they changed.
+    /// The member's new subscription and settings, if they have changed.
     pub(super) metadata: Option<MemberMetadata>,
-    /// The partitions that it reports to own, in order.
+    /// The partitions that the member reports owning, in sorted order.
     pub(super) owned: Option<Vec<TopicPartition>>,
 }
 
-/// Decides about a member's request; the answer is its current assignment. Errors: INVALID_REGULAR_EXPRESSION.
+/// Computes the decision for a member's request, with the member's current assignment as the result. Returns
+/// INVALID_REGULAR_EXPRESSION if the subscribed pattern is invalid.
 pub(super) fn update_member(
     group: &ConsumerGroup,
     update: MemberUpdate,
@@ -51,13 +54,13 @@ pub(super) fn update_member(
     Ok(draft.reconcile(&target))
 }
 
-/// The decision while it is made.
+/// A decision that is still being built.
 struct UpdateDraft<'a> {
     group: &'a ConsumerGroup,
     environment: Environment<'a>,
     id: MemberId,
     before: Member,
-    /// The static member that this one replaces: one at most.
+    /// The ID of the static member being replaced. The set contains at most one ID.
     replaced: SortedSet<MemberId>,
     metadata: Arc<MemberMetadata>,
     has_new_metadata: bool,
@@ -77,7 +80,7 @@ impl<'a> UpdateDraft<'a> {
             None => false,
         };
         let new_pattern = match metadata.as_ref().and_then(|metadata| metadata.pattern.as_ref()) {
-            // Compiled before anything is decided: the request with an invalid pattern changes nothing.
+            // Compile the pattern first, so that a request with an invalid pattern changes nothing.
             Some(pattern) if !group.patterns.contains_key(pattern) => Some((pattern.clone(), Pattern::read(pattern)?)),
             Some(_) | None => None,
         };
@@ -97,7 +100,7 @@ impl<'a> UpdateDraft<'a> {
         })
     }
 
-    /// A static member that replaces another takes over its partitions and its target assignment, so that no partition moves.
+    /// Transfers a replaced static member's current and target assignments to its replacement, so that no partition moves.
     fn replace(&mut self) {
         let Some(old) = self.replaced.first().cloned() else { return };
         let decision = &mut self.decision;
@@ -115,7 +118,7 @@ impl<'a> UpdateDraft<'a> {
         decision.records.push(ConsumerRecord::Target(self.id.clone(), Some(target)));
         decision.records.push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&self.before.current))));
         decision.facts.push(facts::joined(self.group, &self.id, &self.metadata));
-        // The new record of the member above contains what has changed.
+        // The member record written above already contains the new metadata.
         self.has_new_metadata = false;
     }
 
@@ -129,11 +132,11 @@ impl<'a> UpdateDraft<'a> {
         }
     }
 
-    /// Raises the group epoch if the member's subscription or the subscribed topics changed.
+    /// Bumps the group epoch if the member's subscription or the metadata of the subscribed topics has changed.
     fn raise_epoch(&mut self) {
         let version = self.environment.topics.version();
         let is_first = self.group.epoch.epoch == 0;
-        // Most heartbeats end here: with the same metadata and subscriptions the hash cannot differ.
+        // Most heartbeats return early, because the hash cannot change unless the metadata or a subscription has changed.
         if !self.has_new_subscription && !is_first && self.group.metadata_seen == Some(version) {
             return;
         }
@@ -154,14 +157,14 @@ impl<'a> UpdateDraft<'a> {
         subscribed
     }
 
-    /// The group's members after this update.
+    /// Returns the group's members as they will be after this update.
     fn members(&self) -> SortedMap<&MemberId, &MemberMetadata> {
         let mut members = members_without(self.group, &self.replaced);
         members.insert(&self.id, &self.metadata);
         members
     }
 
-    /// The member's target assignment. Computes a new one for all members if the group epoch is above the target epoch.
+    /// Returns the member's target assignment, first recomputing the targets of all members if a new assignment is due.
     fn target(&mut self) -> Arc<Vec<TopicPartition>> {
         if !self.computes_target() {
             return self.previous_target(&self.id).cloned().unwrap_or_default();
@@ -176,7 +179,7 @@ impl<'a> UpdateDraft<'a> {
         for (member, target) in assignment_spec.members.into_iter().zip(assignment) {
             let is_new = member.owned != target || !self.group.targets.contains_key(&member.member);
             let target = Arc::new(target);
-            // Only targets that changed are written: otherwise each rebalance would write one record for every member
+            // Write only the targets that changed, so that a rebalance does not need a record for every member
             // (`TargetAssignmentBuilder`).
             if is_new && (!self.inherited_target_is(&member.member, &target)) {
                 self.decision.records.push(ConsumerRecord::Target(member.member.clone(), Some(Arc::clone(&target))));
@@ -191,20 +194,20 @@ impl<'a> UpdateDraft<'a> {
         own_target
     }
 
-    /// Target assignments are computed in heartbeats only, not by a timer: a member that joins too soon after the last assignment
-    /// receives no partitions yet, and is assigned some in a later heartbeat.
+    /// Returns whether this request triggers a new target assignment. Only heartbeats trigger assignments, so a member that joins
+    /// too soon after the previous assignment receives its partitions in a later heartbeat.
     fn computes_target(&self) -> bool {
         self.epoch.epoch > self.group.target_epoch && self.group.may_assign(self.environment)
     }
 
-    /// Whether `replace` has written this target already.
+    /// Returns whether `replace` has already written this target assignment.
     fn inherited_target_is(&self, member: &MemberId, target: &[TopicPartition]) -> bool {
         *member == self.id
             && !self.replaced.is_empty()
             && self.previous_target(member).is_some_and(|previous| **previous == *target)
     }
 
-    /// The member's target so far, or that of the member it replaces.
+    /// Returns the member's previous target assignment, or the target of the member that it replaces.
     fn previous_target(&self, member: &MemberId) -> Option<&Arc<Vec<TopicPartition>>> {
         let owner = if *member == self.id { self.replaced.first().unwrap_or(member) } else { member };
         self.group.targets.get(owner)
@@ -230,11 +233,11 @@ impl<'a> UpdateDraft<'a> {
         if current != self.before.current {
             assert!(
                 current.epoch >= self.before.current.epoch || self.before.current.epoch <= JOIN_GROUP_MEMBER_EPOCH,
-                "a member's epoch never goes back"
+                "a member epoch never decreases"
             );
             decision.records.push(ConsumerRecord::Current(self.id.clone(), Some(Arc::clone(&current))));
             decision.facts.extend(facts::reconciled(self.group, &self.id, &current));
-            // For a classic member the times to join and to sync apply instead.
+            // A classic member has join and sync timers instead of a revocation timer.
             if self.metadata.classic.is_none() {
                 decision.timers.push(revocation_timer(&self.id, &current, &self.metadata));
             }
@@ -242,7 +245,8 @@ impl<'a> UpdateDraft<'a> {
         decision.answering(current)
     }
 
-    /// Whether any member holds the partition. Those of a replaced member are in its successor's assignment already.
+    /// Returns whether any member holds the partition. A replaced member's partitions are already part of its replacement's
+    /// assignment.
     fn is_held(&self, partition: TopicPartition) -> bool {
         self.group.holder(partition).is_some()
     }

@@ -1,14 +1,13 @@
-//! The change of an active group from one protocol to the other (KIP-848, "online upgrade" and "online downgrade").
+//! Migrates an active group between the classic protocol and the consumer protocol (the online upgrade and downgrade of KIP-848).
 //!
-//! Upgrade: the first ConsumerGroupHeartbeat that joins a classic group converts it into a group of the consumer protocol. Its
-//! other members still use the classic protocol, each until it is restarted. Downgrade: when the last member of the consumer
-//! protocol leaves, or a classic process replaces it under its instance id, the group becomes a classic one.
+//! The coordinator upgrades a classic group when the first member joins it with ConsumerGroupHeartbeat. The other members keep
+//! using the classic protocol until they are restarted. The coordinator downgrades the group when the last consumer-protocol member
+//! leaves or is replaced by a classic process with the same instance ID. `group.consumer.migration.policy` controls which
+//! migrations are allowed.
 //!
-//! Invariant: a conversion moves no partition: epoch, target assignment and current assignments stay as they are.
-//! `group.consumer.migration.policy` says which conversions are allowed.
+//! Invariant: a migration moves no partitions, because it preserves the epoch, the target assignment and the current assignments.
 //!
-//! Called by: `coordinator/requests` (upgrade); `leave`, `classic` (downgrade). Source: Kafka's `convertToConsumerGroup`,
-//! `convertToClassicGroup`.
+//! Source: Kafka's `convertToConsumerGroup` and `convertToClassicGroup`.
 
 use std::sync::Arc;
 
@@ -25,20 +24,21 @@ use tribunal_model::event::{GroupFact, GroupId, GroupKind};
 use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::ConsumerGroupHeartbeatRequest;
 
-/// Why only classic members are left.
+/// The reason why only classic members remain in a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DowngradeCause {
-    /// The last member of the consumer protocol left.
+    /// The last consumer-protocol member left the group.
     MemberLeft,
-    /// A classic process replaced it under its instance id.
+    /// A classic process with the same instance ID replaced the last consumer-protocol member.
     MemberReplaced,
 }
 
 impl ConsumerGroup {
-    /// Handles a heartbeat that joins a classic group with members: converts the group, then handles the heartbeat. The caller
-    /// writes the tombstone of the classic group before these records.
+    /// Upgrades a non-empty classic group and then handles the heartbeat that is joining it. The caller must write the classic
+    /// group's tombstone before the returned records.
     ///
-    /// Errors: GROUP_ID_NOT_FOUND if the policy forbids it or the group is too large; those of [`ConsumerGroup::heartbeat`].
+    /// Returns GROUP_ID_NOT_FOUND if the migration policy forbids the upgrade or the group is too large. Errors from
+    /// [`ConsumerGroup::heartbeat`] are propagated.
     pub fn upgrade(
         id: &GroupId,
         classic: &ClassicHandover,
@@ -52,11 +52,11 @@ impl ConsumerGroup {
         let size_max = environment.config.group_consumer_max_size;
         let is_too_large = u32::try_from(classic.members.len()).is_ok_and(|size| size > size_max);
         if !is_allowed || is_too_large {
-            // Answered as if there were no such group of the consumer protocol (`validateOnlineUpgrade`).
+            // Like Kafka, respond as if the group did not exist (`validateOnlineUpgrade`).
             return Err(ErrorCode::GroupIdNotFound);
         }
         let mut group = Self::new(id.clone());
-        // The group is built from its own records: a coordinator that replays them gets the same one.
+        // Build the group by applying its records, so that a coordinator that replays the log arrives at the same state.
         let mut records = records_of(classic);
         records.iter().for_each(|record| group.apply(record));
         group.set_metadata_hash(&mut records, environment);
@@ -71,8 +71,8 @@ impl ConsumerGroup {
         })
     }
 
-    /// Sets the hash in the record of the group epoch: with another one the next heartbeat would find the topics changed, and
-    /// rebalance.
+    /// Stores the current metadata hash in the group epoch record. With a wrong hash, the next heartbeat would detect a metadata
+    /// change and trigger a rebalance.
     fn set_metadata_hash(&mut self, records: &mut [ConsumerRecord], environment: Environment<'_>) {
         let subscribed = SubscribedTopics::new(self, environment.topics);
         let metadata_hash = compute_metadata_hash(&subscribed.partitions(self.members.values().map(|member| &*member.metadata)));
@@ -83,13 +83,14 @@ impl ConsumerGroup {
         }
     }
 
-    /// Tombstones for all records of this group.
+    /// Returns tombstones for all of the group's records.
     #[must_use]
     pub fn tombstones(&self) -> Vec<ConsumerRecord> {
         let currents = self.members.keys().map(|member| ConsumerRecord::Current(member.clone(), None));
         let targets = self.targets.keys().map(|member| ConsumerRecord::Target(member.clone(), None));
         let members = self.members.keys().map(|member| ConsumerRecord::Member(member.clone(), None));
-        // The epochs come last: Kafka's replay rejects the tombstone of a group that still has members or targets.
+        // Write the epoch tombstones last, because Kafka's replay rejects the tombstone of a group that still has members or target
+        // assignments.
         let rest = [ConsumerRecord::TargetEpoch(None), ConsumerRecord::Group(None)];
         currents.chain(targets).chain(members).chain(rest).collect()
     }
@@ -143,7 +144,7 @@ fn metadata_of(member: &HandoverMember) -> MemberMetadata {
     }
 }
 
-/// If only classic members are left after this decision, extends it to a downgrade of the group.
+/// Extends the decision with a downgrade if only classic members will remain after it is applied.
 pub(super) fn downgrade_if_only_classic_are_left<A>(
     group: &ConsumerGroup,
     decision: &mut Decision<A>,
@@ -158,7 +159,7 @@ pub(super) fn downgrade_if_only_classic_are_left<A>(
     if !is_allowed || (cause == DowngradeCause::MemberLeft && !had_classic) {
         return;
     }
-    // The group as it will be after the decision so far.
+    // Apply the decision to a copy of the group to see which members will remain.
     let mut left = group.clone();
     decision.records.iter().for_each(|record| left.apply(record));
     let is_classic = !left.members.is_empty() && left.members.values().all(Member::is_classic);
@@ -181,7 +182,8 @@ fn handover(group: &ConsumerGroup, cause: DowngradeCause) -> ClassicHandover {
             session_timeout: classic.session_timeout,
             rebalance_timeout: member.metadata.rebalance_timeout,
             protocols: classic.protocols.clone(),
-            // The target: a classic group has one assignment only, and no steps towards it (`ClassicGroup.fromConsumerGroup`).
+            // Use the target assignment, because a classic group has a single assignment and no incremental reconciliation
+            // (`ClassicGroup.fromConsumerGroup`).
             assignment: group.target(id).to_vec(),
         })
     });

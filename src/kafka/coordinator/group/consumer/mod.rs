@@ -1,21 +1,29 @@
-//! A group of the consumer protocol (KIP-848). In each heartbeat a member reports its subscription and the partitions it owns; the
-//! coordinator computes a target assignment, and moves each member to it step by step. No member waits for all the others.
+//! The coordinator side of the consumer group protocol (KIP-848).
+//!
+//! Each member sends periodic heartbeats that report its subscription and the partitions it owns. When the membership, a
+//! subscription or a subscribed topic changes, the coordinator bumps the group epoch and computes a new target assignment. The
+//! coordinator then uses heartbeat responses to move each member toward its target independently. A member first revokes the
+//! partitions that it must lose, and receives new partitions once their previous owners have released them. Unlike the classic
+//! protocol, a rebalance never makes all members wait for each other.
 //!
 //! ```text
-//! group epoch    rises when a member joins, leaves or changes its subscription, or when the subscribed topics change
+//! group epoch    increases when a member joins, leaves or changes its subscription, or when a subscribed topic changes
 //! target epoch   the group epoch for which the target assignment was computed
-//! member epoch   the target epoch that a member has reached: it has revoked all that this target takes from it
+//! member epoch   the latest target epoch for which the member has completed its revocations
 //! ```
 //!
-//! Invariant: a decision depends on the stored group ([`ConsumerGroup`]), the request and the metadata alone. It is a [`Decision`],
-//! and nothing has changed until its records are appended and applied.
+//! Invariant: the outcome of a request depends only on the stored [`ConsumerGroup`], the request and the cluster metadata. The
+//! outcome is returned as a [`Decision`], and the group does not change until the decision's records are appended and applied.
 //!
-//! To read: first `heartbeat`, then `member_update`, then `reconcile`, which is the core of the protocol.
+//! Source: Kafka's `GroupMetadataManager`, `ConsumerGroup` and `CurrentAssignmentBuilder`; KIP-848.
 //!
-//! Called by: `coordinator/requests`, `coordinator/timers`. Source: KIP-848; Kafka's `GroupMetadataManager`, `ConsumerGroup`,
-//! `CurrentAssignmentBuilder`. Not modelled: racks, streams groups, share groups.
+//! This module does not model rack awareness, streams groups or share groups.
 //!
-//! Tests: situations in `tests/machines/golden/consumer_group`; laws in `tests/machines/properties/consumer_group.rs`.
+//! To follow a request through the code, read `heartbeat`, then `member_update`, and finally `reconcile`, which contains the core
+//! of the protocol.
+//!
+//! Tests: golden scripts in `tests/machines/golden/consumer_group`; property tests in
+//! `tests/machines/properties/consumer_group.rs`.
 
 mod classic;
 mod classic_handover;
@@ -45,12 +53,12 @@ use tribunal_model::config::{BrokerConfig, GroupTimings};
 use crate::coordinator::topics::TopicsView;
 use tribunal_model::time::Instant;
 
-/// The inputs of a decision besides the group and the request.
+/// The metadata, configuration and time that a consumer-protocol group needs to handle a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Environment<'a> {
     pub topics: &'a TopicsView,
     pub config: &'a BrokerConfig,
     pub timings: GroupTimings,
-    /// The coordinator's monotonic clock.
+    /// The current time on the coordinator's monotonic clock.
     pub now: Instant,
 }

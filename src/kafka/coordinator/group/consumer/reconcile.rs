@@ -1,43 +1,47 @@
-//! Moves a member from its current to its target assignment, one step per heartbeat (KIP-848, "reconciliation").
+//! Reconciliation, which moves a member from its current assignment to its target assignment by one step per heartbeat (KIP-848).
+//!
+//! If the target removes partitions from the member, the member stays at its old epoch until it reports that it has revoked them.
+//! The member then advances to the target epoch and receives each new partition as soon as no other member holds it.
 //!
 //! ```text
-//!            the target takes partitions away                           all revoked
+//!            the target removes partitions                              all revoked
 //!   Stable ──────────────────────────────────────────▶ Unrevoked ─────────────────────────┐
 //!     ▲  │ the target has partitions that others hold                                     │
 //!     │  └────────────────▶ Unreleased ◀──────────────────────────────────────────────────┤
 //!     └──────────────────────── all free ◀────────────────────────────────────────────────┘
 //! ```
 //!
-//! Invariant: two members never own one partition. A partition is assigned only while no member holds it, and is held until its
-//! member reports that it has revoked it. A member reaches an epoch only when it has revoked all that the epoch's target takes from
-//! it.
+//! Invariant: no partition is ever owned by two members. The coordinator assigns a partition only if no member holds it, and a
+//! member holds a partition until it reports the revocation.
 //!
-//! Called by: `member_update`. Source: Kafka's `CurrentAssignmentBuilder`.
+//! Source: Kafka's `CurrentAssignmentBuilder`.
 
 use std::sync::Arc;
 
 use super::member::{CurrentAssignment, Member, MemberState};
 use tribunal_model::ids::TopicPartition;
 
-/// The inputs of a member's next step.
+/// The inputs to a member's next reconciliation step.
 #[derive(Clone, Copy)]
 pub(super) struct ReconcileInputs<'a> {
     /// The target epoch.
     pub(super) epoch: i32,
-    /// The member's target assignment, in order.
+    /// The member's target assignment, in sorted order.
     pub(super) target: &'a [TopicPartition],
-    /// The partitions that the member reports to own, in order; `None` without a report: then it has not revoked any.
+    /// The partitions that the member reports owning, in sorted order. If the request contains no report, the member is assumed to
+    /// have revoked nothing.
     pub(super) owned: Option<&'a [TopicPartition]>,
 }
 
-/// The member's assignment after this step: the same one if it has to wait. `is_held` says whether any member holds a partition.
+/// Returns the member's assignment after one reconciliation step, which is unchanged if the member must wait. `is_held` reports
+/// whether any member holds a given partition.
 pub(super) fn step(member: &Member, goal: ReconcileInputs<'_>, is_held: impl Fn(TopicPartition) -> bool) -> Arc<CurrentAssignment> {
     let current = &member.current;
     let waits = match current.state {
         MemberState::Stable => current.epoch == goal.epoch,
-        // Until it has revoked them it gets nothing new, and its epoch stays.
+        // The member keeps its epoch and receives no new partitions until it has completed its revocations.
         MemberState::Unrevoked => goal.still_owns(&current.revoking),
-        // Each heartbeat looks again whether partitions have become free.
+        // Check on every heartbeat whether the awaited partitions have been released.
         MemberState::Unreleased => false,
     };
     if waits {
@@ -52,7 +56,7 @@ fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn
     let (mut assigned, revoking): (Vec<_>, Vec<_>) =
         current.assigned.iter().copied().partition(|partition| goal.target.binary_search(partition).is_ok());
     if goal.still_owns(&revoking) {
-        // The epoch stays: a new one would say that the member has revoked all that the target takes from it.
+        // Keep the old epoch, because advancing it would imply that the member has completed its revocations.
         return CurrentAssignment {
             epoch: current.epoch,
             previous_epoch: current.epoch,
@@ -63,7 +67,7 @@ fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn
         }
         .dated(current);
     }
-    // A partition that this heartbeat reports as revoked still counts as held, until that is stored.
+    // A partition that this heartbeat reports as revoked still counts as held until the revocation is stored.
     let (free, unreleased): (Vec<_>, Vec<_>) = (goal.target.iter().copied())
         .filter(|partition| assigned.binary_search(partition).is_err())
         .partition(|partition| !is_held(*partition));
@@ -76,7 +80,7 @@ fn next(current: &CurrentAssignment, goal: ReconcileInputs<'_>, is_held: impl Fn
 // ANCHOR_END: reconcile
 
 impl ReconcileInputs<'_> {
-    /// Whether the member still owns any of these partitions, or may own one.
+    /// Returns whether the member may still own any of the given partitions.
     fn still_owns(&self, revoking: &[TopicPartition]) -> bool {
         match self.owned {
             None => !revoking.is_empty(),

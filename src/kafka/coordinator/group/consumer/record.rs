@@ -1,8 +1,7 @@
-//! The records of a group of the consumer protocol, and the decisions that consist of them.
+//! The records that store a consumer-protocol group, and the decisions that bundle those records with their side effects.
 //!
-//! Invariant: a decision is a value. Nothing has changed until its records are appended and applied, in their order.
-//!
-//! Called by: everything in this folder, `coordinator/requests`.
+//! Invariant: a decision is a plain value, and the group does not change until the decision's records are appended and applied in
+//! order.
 
 use std::sync::Arc;
 
@@ -13,83 +12,84 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::Response;
 use tribunal_model::time::Duration;
 
-/// One record of a group, without the group's id; `None` as the value is a tombstone.
+/// A record of a consumer-protocol group, without the group ID. A value of `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsumerRecord {
     /// The group epoch (`ConsumerGroupMetadata`).
     Group(Option<GroupEpoch>),
     /// A member's subscription and settings (`ConsumerGroupMemberMetadata`).
     Member(MemberId, Option<Arc<MemberMetadata>>),
-    /// The group epoch of the target assignment (`ConsumerGroupTargetAssignmentMetadata`).
+    /// The group epoch for which the target assignment was computed (`ConsumerGroupTargetAssignmentMetadata`).
     TargetEpoch(Option<i32>),
-    /// A member's target assignment, in order (`ConsumerGroupTargetAssignmentMember`).
+    /// A member's target assignment, in sorted order (`ConsumerGroupTargetAssignmentMember`).
     Target(MemberId, Option<Arc<Vec<TopicPartition>>>),
     /// A member's current assignment (`ConsumerGroupCurrentMemberAssignment`).
     Current(MemberId, Option<Arc<CurrentAssignment>>),
 }
 
-/// The group epoch, and the metadata of the subscribed topics for which it was raised.
+/// The group epoch and a hash of the topic metadata at the time the epoch was bumped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GroupEpoch {
     pub epoch: i32,
-    /// A hash of the subscribed topics: their ids and numbers of partitions.
+    /// A hash of the IDs and partition counts of the subscribed topics.
     pub metadata_hash: u64,
 }
 
-/// What a request or a timeout changes in a group.
+/// The changes that a request or timeout makes to a group.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decision<A> {
-    /// To be appended as one batch, and applied in this order.
+    /// The records to append as one batch and apply in order.
     pub records: Vec<ConsumerRecord>,
-    /// Events to emit when the records are appended.
+    /// The events to emit once the records are appended.
     pub facts: Vec<GroupFact>,
-    /// Timers to start or to cancel then.
+    /// The timers to start or cancel once the records are appended.
     pub timers: Vec<TimerUpdate>,
-    /// The answer, to be sent when the records are committed.
+    /// The response to send once the records are committed.
     pub answer: A,
-    /// The version of the metadata in which the subscribed topics were looked up; for
+    /// The metadata version in which the subscribed topics were resolved, to be passed to
     /// [`super::ConsumerGroup::note_metadata_seen`].
     pub metadata_seen: Option<u64>,
-    /// Only classic members are left: after these records the group is this classic group, which the caller writes in the same
-    /// batch.
+    /// The classic group that replaces this group if only classic members remain. The caller must write the classic group in the
+    /// same batch as `records`.
     pub downgrade: Option<ClassicHandover>,
 }
 
-/// A member's timer to start or to cancel.
+/// An instruction to start or cancel one of a member's timers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TimerUpdate {
-    /// The member is removed when it is silent for this long.
+    /// Restarts the session timer, which removes the member if it sends no heartbeat within the given time.
     Session(MemberId, Duration),
-    /// The member is removed unless it has revoked its partitions after this long.
+    /// Starts the rebalance timer, which removes the member if it does not revoke its partitions within the given time.
     Rebalance(MemberId, Duration),
-    /// The member has revoked them.
+    /// Cancels the rebalance timer after the member has revoked its partitions.
     CancelRebalance(MemberId),
-    /// A classic member is removed unless it sends JoinGroup in this time. A timer that runs already is not restarted.
+    /// Starts the join timer, which removes a classic member if it does not send JoinGroup within the given time. A running join
+    /// timer is not restarted.
     Join(MemberId, Duration),
-    /// The member has sent JoinGroup.
+    /// Cancels the join timer after the member has sent JoinGroup.
     CancelJoin(MemberId),
-    /// A classic member is removed unless it sends SyncGroup in this time.
+    /// Starts the sync timer, which removes a classic member if it does not send SyncGroup within the given time.
     Sync(MemberId, Duration),
-    /// The member has sent SyncGroup.
+    /// Cancels the sync timer after the member has sent SyncGroup.
     CancelSync(MemberId),
-    /// The member has left.
+    /// Cancels all timers of a member that has left the group.
     CancelAll(MemberId),
 }
 
 impl<A> Decision<A> {
-    /// A decision that changes nothing.
+    /// Creates a decision that contains only a response and changes nothing.
     #[must_use]
     pub fn only(answer: A) -> Self {
         Self { records: Vec::new(), facts: Vec::new(), timers: Vec::new(), answer, metadata_seen: None, downgrade: None }
     }
 
-    /// Whether it contains a new target assignment.
+    /// Returns whether the decision contains a new target assignment.
     #[must_use]
     pub fn has_new_target(&self) -> bool {
         self.records.iter().any(|record| matches!(record, ConsumerRecord::TargetEpoch(Some(_))))
     }
 
-    /// The same decision with another answer.
+    /// Replaces the decision's response while keeping its changes.
     #[must_use]
     pub fn answering<B>(self, answer: B) -> Decision<B> {
         let Self { records, facts, timers, answer: _, metadata_seen, downgrade } = self;
@@ -98,7 +98,7 @@ impl<A> Decision<A> {
 }
 
 impl<A: Into<Response>> Decision<A> {
-    /// Separates the answer from the changes, which are applied first.
+    /// Splits the decision into its changes and its response, so that the caller can apply the changes first.
     #[must_use]
     pub fn split(self) -> (Decision<()>, Response) {
         let Self { records, facts, timers, answer, metadata_seen, downgrade } = self;

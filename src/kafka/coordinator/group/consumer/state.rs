@@ -1,10 +1,10 @@
-//! The state of a group of the consumer protocol (KIP-848): its members, its epochs, and its target assignment.
+//! The state of a consumer-protocol group (KIP-848), which consists of its members, its epochs and its target assignment.
 //!
-//! Invariant: `apply` depends on the record alone, so that replaying the log gives the same group. (`metadata_seen`, `assigned_at`
-//! and `reported` are not stored: they save work or repeat answers.) Member epoch ≤ target epoch ≤ group epoch. At most one
-//! member holds a partition.
+//! Invariant: `apply` depends only on the record, so replaying the log rebuilds the same group. The fields `metadata_seen`,
+//! `assigned_at` and `reported` are not persisted, because they only serve to avoid work or to repeat an assignment in a response.
 //!
-//! Called by: `coordinator/shard` (apply), everything in this folder.
+//! Invariant: a member epoch never exceeds the target epoch, which never exceeds the group epoch. At most one member holds each
+//! partition.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -17,7 +17,7 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::pattern::Pattern;
 use tribunal_model::time::Instant;
 
-/// A group of the consumer protocol. During an upgrade some of its members may still use the classic protocol.
+/// A group that uses the consumer protocol. During an upgrade, some of the group's members may still use the classic protocol.
 #[derive(Clone, Debug)]
 pub struct ConsumerGroup {
     pub id: GroupId,
@@ -26,20 +26,20 @@ pub struct ConsumerGroup {
     pub(super) members: SortedMap<MemberId, Member>,
     pub(super) static_members: SortedMap<InstanceId, MemberId>,
     pub(super) targets: SortedMap<MemberId, Arc<Vec<TopicPartition>>>,
-    /// Which member holds a partition: may own it, or has not revoked it yet.
+    /// Maps each partition to the member that owns it or has not revoked it yet.
     held: SortedMap<TopicPartition, MemberId>,
-    /// The members' patterns, compiled once.
+    /// The compiled regular expressions of the members' pattern subscriptions.
     pub(super) patterns: SortedMap<String, Pattern>,
-    /// The version of the metadata in which the subscribed topics were last looked up.
+    /// The metadata version in which the subscribed topics were last resolved.
     pub(super) metadata_seen: Option<u64>,
-    /// When this coordinator computed the last target assignment.
+    /// The time at which this coordinator last computed a target assignment.
     assigned_at: Option<Instant>,
-    /// The partitions that each member last reported to own, in order, since this coordinator loaded the group.
+    /// The sorted partitions that each member most recently reported to this coordinator.
     reported: SortedMap<MemberId, Vec<TopicPartition>>,
 }
 
 impl ConsumerGroup {
-    /// A group without members, of which nothing is stored.
+    /// Creates an empty group that has not been persisted yet.
     #[must_use]
     pub fn new(id: GroupId) -> Self {
         Self {
@@ -57,7 +57,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// Applies a record that was appended or read from the log.
+    /// Applies a record that was just appended or is being replayed from the log.
     pub fn apply(&mut self, record: &ConsumerRecord) {
         match record {
             ConsumerRecord::Group(epoch) => self.epoch = epoch.unwrap_or_default(),
@@ -84,7 +84,7 @@ impl ConsumerGroup {
     }
 
     fn apply_departure(&mut self, id: &MemberId) {
-        // Its partitions become free with it: members that wait for them may get them.
+        // Release the departing member's partitions, so that waiting members can receive them.
         self.apply_current(id, &Arc::default());
         self.reported.remove(id);
         let Some(member) = self.members.remove(id) else { return };
@@ -109,12 +109,12 @@ impl ConsumerGroup {
         }
     }
 
-    /// Compiles a pattern when the first member uses it, and drops it with the last.
+    /// Compiles a pattern when the first member subscribes to it, and drops the pattern when no member uses it anymore.
     fn change_pattern(&mut self, before: Option<&String>, now: Option<&String>) {
         if before == now {
             return;
         }
-        // An invalid pattern is not stored: the heartbeat that brought it was refused.
+        // Stored patterns are always valid, because the coordinator rejects a heartbeat with an invalid pattern.
         if let Some(text) = now
             && let Ok(pattern) = Pattern::read(text)
         {
@@ -127,26 +127,29 @@ impl ConsumerGroup {
         }
     }
 
-    /// Notes that the subscribed topics were looked up in this version of the metadata: until it changes, they need not be again.
+    /// Records the metadata version in which the subscribed topics were resolved, so that they are not resolved again until the
+    /// metadata changes.
     pub fn note_metadata_seen(&mut self, version: u64) {
         self.metadata_seen = Some(version);
     }
 
-    /// Notes when a target assignment was computed.
+    /// Records the time at which a target assignment was computed.
     ///
-    /// Kafka differs: it stores the time, so that the next coordinator observes the interval, too; here the interval starts anew.
+    /// Kafka differs: it persists this time, so the assignment interval survives a coordinator failover. In the simulator, a
+    /// failover resets the interval.
     pub fn note_assigned(&mut self, at: Instant) {
         self.assigned_at = Some(at);
     }
 
-    /// Whether a new target assignment may be computed: the first at once, later ones at intervals, so that members which join at
-    /// about the same time share one assignment (KIP-1263).
+    /// Returns whether a new target assignment may be computed now. The first assignment is immediate, but later assignments are
+    /// rate-limited so that members joining at about the same time share one assignment (KIP-1263).
     pub(super) fn may_assign(&self, environment: Environment<'_>) -> bool {
         let interval = environment.timings.assignment_interval;
         self.target_epoch == 0 || self.assigned_at.is_none_or(|at| environment.now >= at.plus(interval))
     }
 
-    /// Notes the partitions that a member reports to own. Not stored: members report all of them to a new coordinator.
+    /// Records the partitions that a member reports owning. The report is not persisted, because members send a full report to a
+    /// new coordinator.
     pub fn note_reported(&mut self, member: &MemberId, owned: &[TopicPartition]) {
         if self.members.contains_key(member) {
             let mut owned = owned.to_vec();
@@ -155,7 +158,7 @@ impl ConsumerGroup {
         }
     }
 
-    /// The partitions that a member last reported to own; `None` before its first report.
+    /// Returns the partitions that a member most recently reported owning, or `None` before its first report.
     pub(super) fn reported(&self, member: &MemberId) -> Option<&[TopicPartition]> {
         self.reported.get(member).map(Vec::as_slice)
     }
@@ -173,13 +176,13 @@ impl ConsumerGroup {
         }
     }
 
-    /// The group epoch: it rises when the members, their subscriptions or the subscribed topics change.
+    /// Returns the group epoch, which increases when the members, their subscriptions or the subscribed topics change.
     #[must_use]
     pub fn epoch(&self) -> i32 {
         self.epoch.epoch
     }
 
-    /// The group epoch for which the target assignment was computed.
+    /// Returns the group epoch for which the target assignment was computed.
     #[must_use]
     pub fn target_epoch(&self) -> i32 {
         self.target_epoch
@@ -190,19 +193,19 @@ impl ConsumerGroup {
         &self.members
     }
 
-    /// A member's target assignment, in order.
+    /// Returns a member's target assignment in sorted order.
     #[must_use]
     pub fn target(&self, member: &MemberId) -> &[TopicPartition] {
         self.targets.get(member).map_or(&[], |target| target)
     }
 
-    /// The member that holds a partition: it may own it, or has not revoked it yet.
+    /// Returns the member that owns the partition or has not revoked it yet.
     #[must_use]
     pub fn holder(&self, partition: TopicPartition) -> Option<&MemberId> {
         self.held.get(&partition)
     }
 
-    /// Whether any member subscribes to this topic, by name or by pattern: then its offsets are kept.
+    /// Returns whether any member subscribes to the topic by name or pattern, in which case the topic's offsets do not expire.
     #[must_use]
     pub fn is_subscribed_to(&self, topic: &str) -> bool {
         self.patterns.values().any(|pattern| pattern.matches(topic))
@@ -210,7 +213,7 @@ impl ConsumerGroup {
     }
 }
 
-/// Compares what is stored.
+/// Compares only the state that is derived from the log.
 impl PartialEq for ConsumerGroup {
     fn eq(&self, other: &Self) -> bool {
         self.id == other.id

@@ -1,12 +1,11 @@
-//! The topics that a group's members subscribe to, by name or by pattern, looked up in the metadata.
+//! Resolves the members' name and pattern subscriptions against the cluster metadata, and computes a hash of the resulting topics.
 //!
-//! Invariant: the hash changes when a subscribed topic is created, deleted, created again, or gets more partitions. Then the group
-//! epoch rises, and a new target assignment is computed.
+//! Invariant: the hash changes when a subscribed topic is created, deleted, recreated or given more partitions. A changed hash
+//! bumps the group epoch and triggers a new target assignment.
 //!
-//! Called by: `member_update`, `leave`, `migration`.
-//!
-//! Kafka differs: it resolves patterns in a thread of their own, at most every ten seconds, and stores the result; here they are
-//! resolved in the first heartbeat after a change of the metadata, and only the hash is stored. The hash does not cover racks.
+//! Kafka differs: it resolves patterns on a separate thread at most every ten seconds and persists the result. The simulator
+//! resolves patterns in the first heartbeat after a metadata change and persists only the hash. The simulator's hash does not
+//! include racks.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -17,27 +16,27 @@ use tribunal_model::event::MemberId;
 use tribunal_model::ids::TopicId;
 use tribunal_model::pattern::Pattern;
 
-/// The topics that members may subscribe to, with the result of each pattern.
+/// A view of the cluster's topics, together with the topics that match each subscribed pattern.
 pub(super) struct SubscribedTopics<'a> {
     topics: &'a TopicsView,
     by_pattern: SortedMap<&'a str, Vec<TopicId>>,
 }
 
 impl<'a> SubscribedTopics<'a> {
-    /// Resolves the group's patterns.
+    /// Resolves all of the group's patterns against the given topics.
     pub(super) fn new(group: &'a ConsumerGroup, topics: &'a TopicsView) -> Self {
         let mut subscribed = Self { topics, by_pattern: SortedMap::new() };
         group.patterns.iter().for_each(|(text, pattern)| subscribed.resolve(text, pattern));
         subscribed
     }
 
-    /// Resolves a pattern of a member that is about to be added.
+    /// Resolves one pattern, such as the pattern of a member that is about to be added.
     pub(super) fn resolve(&mut self, text: &'a str, pattern: &Pattern) {
         let matching = self.topics.all().filter(|(name, ..)| pattern.matches(name));
         self.by_pattern.insert(text, matching.map(|(_, topic, _)| topic).collect());
     }
 
-    /// The existing topics that a member subscribes to, in order, each once.
+    /// Returns the existing topics that a member subscribes to, sorted and without duplicates.
     pub(super) fn of(&self, metadata: &MemberMetadata) -> Vec<TopicId> {
         let named = metadata.topics.iter().filter_map(|name| self.topics.topic(name)).map(|(topic, _)| topic);
         let matching = metadata.pattern.as_deref().and_then(|pattern| self.by_pattern.get(pattern));
@@ -45,7 +44,7 @@ impl<'a> SubscribedTopics<'a> {
         subscribed.into_iter().collect()
     }
 
-    /// The topics that any of these members subscribes to, with their numbers of partitions.
+    /// Returns the partition count of every topic that any of the given members subscribes to.
     pub(super) fn partitions<'b>(&self, members: impl Iterator<Item = &'b MemberMetadata>) -> SortedMap<TopicId, u32> {
         let mut partitions = SortedMap::new();
         let mut patterns = SortedSet::new();
@@ -53,7 +52,7 @@ impl<'a> SubscribedTopics<'a> {
             for name in &metadata.topics {
                 partitions.extend(self.topics.topic(name));
             }
-            // Each pattern once: often all members have the same.
+            // Process each pattern only once, because the members often share the same pattern.
             patterns.extend(metadata.pattern.as_deref().and_then(|pattern| self.by_pattern.range(pattern..=pattern).next()));
         }
         for topic in patterns.into_iter().flat_map(|(_, topics)| topics) {
@@ -63,18 +62,18 @@ impl<'a> SubscribedTopics<'a> {
     }
 }
 
-/// A hash of topic ids and numbers of partitions; 0 without topics.
+/// Returns a hash of the topic IDs and partition counts, or 0 if there are no topics.
 pub(super) fn compute_metadata_hash(partitions: &SortedMap<TopicId, u32>) -> u64 {
     if partitions.is_empty() {
         return 0;
     }
     let bytes: Vec<u8> =
-        // In the order of the topic ids: every coordinator has to compute the same hash.
+        // Hash the topics in ID order, so that every coordinator computes the same value.
         partitions.iter().flat_map(|(topic, count)| [topic.0.to_be_bytes(), count.to_be_bytes()].concat()).collect();
     xxhash_rust::xxh64::xxh64(&bytes, 0)
 }
 
-/// The members of a group after some are removed.
+/// Returns the group's members, excluding those in `removed`.
 pub(super) fn members_without<'a>(
     group: &'a ConsumerGroup,
     removed: &SortedSet<MemberId>,
