@@ -1,4 +1,4 @@
-//! The events around the cursor, one line each, on screens with enough rows.
+//! Lists the events around the cursor, one per line, if the screen is tall enough.
 
 use tribunal::event::Event;
 use tribunal::ids::Step;
@@ -7,14 +7,14 @@ use super::put::{Pane, short_name};
 use super::targets::ClickTarget;
 use crate::screen::{Model, theme};
 
-/// Draws the beats around the cursor, and the event at the cursor.
+/// Draws the event at the cursor and the key events around it.
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     if pane.height() < 2 {
         return;
     }
-    pane.heading(0, "Events", "beats · ⇧← ⇧→ step through all events");
+    pane.heading(0, "Events", "key events · ⇧← ⇧→ step through all events");
     let rows = usize::try_from(pane.height() - 1).unwrap_or(0);
-    // Two thirds of the pane are for the past.
+    // Use two thirds of the pane for past events.
     let (steps, here) = around(model, rows * 2 / 3, rows);
     for (y, step) in (1..).zip(steps) {
         if let Some(event) = model.recording.trace.event(step) {

@@ -1,5 +1,5 @@
-//! The Futures view: the run without the changes and the run with them, on one ruler of time. What both have is one dim line, what only one
-//! has stands on its side.
+//! The Futures view, which shows the original run and the modified run on a shared time axis. An event that occurs in both runs is
+//! drawn as one dim line. An event that occurs in only one run is drawn on that run's side.
 //!
 //! ```text
 //! ─ Futures ── p1 acks=1 ────────────────┬ p1 acks=all ────────────────
@@ -21,9 +21,9 @@ use crate::screen::result::RunResult;
 use crate::screen::update::try_change;
 use crate::screen::{Model, Recording, ViewKind, theme};
 
-/// The columns before the text: a mark, and the time.
+/// The number of columns to the left of the text, which hold a marker and the time.
 const LEFT: i32 = 12;
-/// The most rows of one step.
+/// The maximum number of rows for one step.
 const ROWS: i32 = 3;
 
 pub(super) struct FuturesView;
@@ -33,8 +33,8 @@ impl ScreenView for FuturesView {
         &ViewText {
             name: "Futures",
             option: "futures",
-            about: "The run with the changes of the command line, beside the run without them",
-            key: "Futures: with a change, without",
+            about: "The run with your changes, side by side with the original run",
+            key: "Futures: compare two runs",
             symbols: SYMBOLS,
         }
     }
@@ -43,7 +43,7 @@ impl ScreenView for FuturesView {
         draw(model, pane);
     }
 
-    /// Without another future there is nothing to see but what could be tried.
+    /// Opens the what-if menu if there is no second run to compare.
     fn enter(&self, model: &mut Model) {
         if model.fork.is_none() && !model.is_future_hidden() {
             try_change(model);
@@ -59,13 +59,13 @@ impl ScreenView for FuturesView {
 }
 
 const SYMBOLS: &[(&str, &str)] = &[
-    ("· ▸", "the course of the original, and of this run"),
-    ("▶", "the time of the cursor, in both runs"),
-    ("≠", "the first step that only one of them has"),
-    ("✓ ✗", "nothing lost or violated; something"),
-    ("⋯", "folded steps"),
-    ("⇒ ⇐", "sent, received"),
-    ("╳ !", "lost, refused"),
+    ("· ▸", "timeline of the original run; timeline of the modified run"),
+    ("▶", "the cursor's position in both runs"),
+    ("≠", "the first step that occurs in only one of the runs"),
+    ("✓ ✗", "no data loss or violated check; data loss or a violated check"),
+    ("⋯", "collapsed steps"),
+    ("⇒ ⇐", "sent; received"),
+    ("╳ !", "lost; rejected"),
 ];
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
@@ -76,7 +76,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Futures", "");
     for (((from, end), recording), name) in sides.into_iter().zip(recordings).zip(&fork.names) {
         let style = if recording.result.is_good() { theme::text().fg(theme::GOOD) } else { theme::fault() };
-        // The value of a setting is at its end, and what a fault does at its beginning.
+        // Keep the most informative part of the name: a setting ends with its value, and a fault starts with its action.
         let cut = if name.contains('=') { short_name } else { shortened };
         pane.put(from, 0, &format!(" {} ", cut(name, end - from - 2)), style);
     }
@@ -94,13 +94,13 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     top += 1;
     if !fork.comparison.has_difference() {
         let from = model.recording.trace.event(fork.difference).map_or(model.now(), |event| event.at);
-        let words = format!("Every step below is in both runs. Only routine messages and times differ, from {from} on.");
+        let words = format!("Every step below occurs in both runs. Only timing and routine messages differ, starting at {from}.");
         top += pane.prose(2, top, 2, &words, theme::strong()) + 1;
     }
     rows(model, fork, sides, &mut pane.part(0, top, pane.width(), pane.height() - top));
 }
 
-/// What the run lost, did twice and waited for. Returns the number of rows.
+/// Draws the losses, duplicates and waits of a run. Returns the number of rows used.
 fn result(result: &RunResult, pane: &mut Pane<'_>) -> i32 {
     let (mark, style) = if result.is_good() { ('✓', theme::text().fg(theme::GOOD)) } else { ('✗', theme::fault()) };
     pane.glyph(0, 0, mark, style);
@@ -112,7 +112,7 @@ fn result(result: &RunResult, pane: &mut Pane<'_>) -> i32 {
     y
 }
 
-/// A row of the comparison as it is drawn: its columns, and the lines of its text.
+/// The position and wrapped text of one row of the comparison.
 struct DrawnFuture {
     from: i32,
     sign: char,
@@ -138,7 +138,7 @@ impl DrawnFuture {
         let end = if row.is_in_both() { width - 1 } else { side.1 };
         let from = if index == 0 { sides[0].0 } else { side.0 };
         let mut lines = wrapped(&words, end - from - 2);
-        // What both runs have is not what the reader came for.
+        // The user is looking for differences, so limit a step that occurs in both runs to one line.
         let most = if row.is_in_both() && !is_here { 1 } else { usize::try_from(ROWS).unwrap_or(1) };
         if lines.len() > most {
             lines.truncate(most);
@@ -156,7 +156,7 @@ fn rows(model: &Model, fork: &Fork, sides: [(i32, i32); 2], pane: &mut Pane<'_>)
         let row = rows.get(index)?;
         Some((row, DrawnFuture::of(row, recordings, sides, width, index == model.compared)))
     };
-    // The cursor is in the upper part, so that what follows is visible.
+    // Keep the cursor in the upper part of the pane so that the following steps are visible.
     let mut first = model.compared;
     let mut above = 0;
     while let Some((_, before)) = first.checked_sub(1).and_then(drawn) {
@@ -197,7 +197,7 @@ fn rows(model: &Model, fork: &Fork, sides: [(i32, i32); 2], pane: &mut Pane<'_>)
     }
 }
 
-/// Without another future: what could be tried.
+/// Suggests a change to try when there is no second run yet.
 fn proposal(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(0, "Futures", "f what if");
     let mut y = 2;
@@ -207,11 +207,12 @@ fn proposal(model: &Model, pane: &mut Pane<'_>) {
         let style = if result.is_good() { theme::text() } else { theme::fault() };
         y += pane.prose(2, y, 3, &format!("This run: {}.", lines.join("; ")), style) + 1;
         if let Some(remedy) = model.recording.remedies.all.first() {
-            let question = format!("And with {}?", remedy.settings.join(" and "));
+            let question = format!("What happens with {}?", remedy.settings.join(" and "));
             y += pane.prose(2, y, 3, &question, theme::strong()) + 1;
         }
     }
-    let words = "f runs it again with another setting from the start, or with a fault from this step on. This view then has both runs side \
-                 by side: what each lost, did twice and waited for, and every step that only one of them has.";
+    let words = "Press f to rerun the scenario with a different setting, or with a fault injected after this step. This view \
+     then compares the two runs. It shows their data loss, duplicates and waits, and every step that occurs in \
+     only one run.";
     pane.prose(2, y, pane.height() - y, words, theme::dim());
 }

@@ -1,5 +1,5 @@
-//! The guide: the text of a moment, its question with the choices, or the answer with the steps that decide it. It takes the place of the
-//! story while the cursor is at a moment.
+//! Draws the guide pane. The pane shows the text of a guide stop, a question with its choices, or an answer with the steps that
+//! support it. The guide replaces the explanation pane while the cursor is at a stop.
 
 use ratatui_core::style::Style;
 use tribunal::guide::{Moment, Question, Reply};
@@ -10,10 +10,10 @@ use crate::screen::layout::Areas;
 use crate::screen::model::ScreenOverlay;
 use crate::screen::{Model, theme};
 
-/// The rows that the view above keeps.
+/// The minimum number of rows left for the view above the guide.
 const ROWS_ABOVE: u16 = 8;
 
-/// A part of the text, in lines.
+/// A paragraph of the guide, wrapped into lines.
 struct GuideParagraph {
     lines: Vec<String>,
     style: Style,
@@ -25,13 +25,13 @@ impl GuideParagraph {
     }
 }
 
-/// Whether the guide is shown instead of the story.
+/// Returns whether the guide is shown instead of the explanation pane.
 #[must_use]
 pub fn is_shown(model: &Model) -> bool {
     model.moment().is_some() && !model.shows_causes && model.followed.is_none()
 }
 
-/// Takes rows from the events and the view, as many as the guide needs and they can spare.
+/// Enlarges the guide pane by taking as many rows as the event list and the view can spare.
 pub fn make_room(model: &Model, areas: &mut Areas) {
     if !is_shown(model) {
         return;
@@ -54,7 +54,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let columns = pane.width() - 3;
     let paragraphs = paragraphs(model, columns);
     let rows = usize::try_from(pane.height() - 1).unwrap_or(0);
-    // The first text is cut if there are too few rows: without the question or the steps the reader could not go on.
+    // If there are too few rows, truncate the first paragraph, because the user needs the question or the steps to continue.
     let later: usize = paragraphs.iter().skip(1).map(|paragraph| paragraph.lines.len()).sum();
     let mut y = 1;
     for (index, paragraph) in paragraphs.iter().enumerate() {
@@ -70,15 +70,15 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
 
 fn heading(model: &Model) -> (String, String) {
     let is_last = model.guide.index.is_some_and(|index| index + 1 == model.recording.guide.moments.len());
-    let next = if is_last { "→ goes on, the guide ends here" } else { "n next moment" };
+    let next = if is_last { "end of guide · → continue" } else { "n next stop" };
     match (&model.overlay, result(model)) {
         (ScreenOverlay::Question, _) => {
-            (format!("Question {}", model.question_number()), "the future is hidden · Esc skips".to_owned())
+            (format!("Question {}", model.question_number()), "later steps are hidden · Esc skip".to_owned())
         }
         (_, Some(QuestionResult::Answered(_))) => {
-            (format!("Answer {}", model.question_number()), format!("a letter goes to its step · {next}"))
+            (format!("Answer {}", model.question_number()), format!("press a letter to see its step · {next}"))
         }
-        _ => ("Guided story".to_owned(), format!("{next} · Esc leaves")),
+        _ => ("Guide".to_owned(), format!("{next} · Esc exit")),
     }
 }
 
@@ -112,7 +112,7 @@ fn question_lines(model: &Model, moment: &Moment, question: &Question, columns: 
     ]
 }
 
-/// As many parts in a line as fit.
+/// Packs as many parts into each line as will fit.
 fn side_by_side(parts: &[String], columns: i32) -> Vec<String> {
     let mut lines: Vec<String> = Vec::new();
     for part in parts {
@@ -127,9 +127,9 @@ fn side_by_side(parts: &[String], columns: i32) -> Vec<String> {
 fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Vec<GuideParagraph> {
     let recording = model.whole_recording();
     let (verdict, style) = if reply.is_right {
-        ("✓ Right.".to_owned(), theme::text().fg(theme::GOOD))
+        ("✓ Correct.".to_owned(), theme::text().fg(theme::GOOD))
     } else {
-        (format!("✗ Not {}.", reply.chosen), theme::fault())
+        (format!("✗ The answer is not {}.", reply.chosen), theme::fault())
     };
     let mut paragraphs = vec![
         GuideParagraph::new(&format!("{verdict} {}", question.answer.statement), columns, style),
@@ -143,7 +143,7 @@ fn answer(model: &Model, question: &Question, reply: &Reply, columns: i32) -> Ve
     }
     if !question.settings_to_try.is_empty() {
         let settings: String = question.settings_to_try.iter().map(|(key, value)| format!(" --set {key}={value}")).collect();
-        paragraphs.push(GuideParagraph::new(&format!("Another answer:{settings}"), columns, theme::dim()));
+        paragraphs.push(GuideParagraph::new(&format!("For a different result, try{settings}"), columns, theme::dim()));
     }
     paragraphs
 }

@@ -1,4 +1,4 @@
-//! The footer, and the windows over the screen: keys, symbols, the menus, and the prompts.
+//! Draws the footer and the overlays: the key help, the symbol help, the menus and the prompts.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
@@ -13,13 +13,14 @@ use crate::screen::offers::{fitting, offers};
 use crate::screen::what_if::{Menu, MenuEntry};
 use crate::screen::{Model, theme};
 
-/// The most rows of a notice.
+/// The maximum number of rows for a notice.
 const NOTICE: u16 = 3;
 
-/// The screen, and where windows note what clicks mean.
+/// The screen area and the click targets that overlays add to.
 type Screen<'a> = (Rect, Option<&'a Targets>);
 
-/// The rows of the footer, of which `keys` is the last: a long notice, such as why there is no other run, covers the end of the timeline.
+/// Returns the footer area, which ends with the `keys` row. A long notice, such as the reason why a rerun failed, extends upward
+/// over the timeline.
 #[must_use]
 pub fn footer_area(model: &Model, keys: Rect) -> Rect {
     let has_prompt = matches!(model.overlay, ScreenOverlay::GoTo(_) | ScreenOverlay::Search(_));
@@ -29,13 +30,13 @@ pub fn footer_area(model: &Model, keys: Rect) -> Rect {
     Rect { y: keys.y - above, height: keys.height + above, ..keys }
 }
 
-/// Draws the footer: the prompt, a notice, or the keys.
+/// Draws the footer, which shows a prompt, a notice or the available keys.
 pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     pane.row_style(0, theme::text().bg(theme::BAR));
     let bar = theme::BAR;
     let prompt = match &model.overlay {
         ScreenOverlay::GoTo(text) => Some(("go to step, time or record: ", text, "412 · 1.284s · orders-0@1 · key=E")),
-        ScreenOverlay::Search(text) => Some(("find: ", text, "a word of an event, a client, a key, a value")),
+        ScreenOverlay::Search(text) => Some(("find: ", text, "event text, client name, record key or value")),
         _ => None,
     };
     if let Some((label, text, examples)) = prompt {
@@ -55,7 +56,7 @@ pub fn footer(model: &Model, pane: &mut Pane<'_>) {
     for offer in fitting(offers(model), usize::try_from(pane.width() - 2).unwrap_or(0)) {
         let begin = x;
         x = pane.put(x, 0, offer.keys, theme::leader().bg(bar));
-        // Each sign of a pair is a key of its own, and the word belongs to the last.
+        // Each symbol in a key pair is a separate click target, and the label belongs to the last key.
         let keys = i32::try_from(offer.bindings.len()).unwrap_or(1).max(1);
         for (index, binding) in (0..).zip(&offer.bindings) {
             let from = if keys == 1 { begin } else { x - (keys - index) * (x - begin) / keys };
@@ -76,13 +77,13 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
         ScreenOverlay::Help => {
             let keys = BINDINGS.iter().filter(|binding| binding.context == KeyContext::Screen && !binding.help.is_empty());
             let rows: Vec<(&str, &str)> = keys.map(|binding| (binding.name, binding.help)).collect();
-            page((area, targets), buffer, "Keys (? again: symbols)", &rows);
+            page((area, targets), buffer, "Keys (press ? again for symbols)", &rows);
         }
         ScreenOverlay::Shapes => page((area, targets), buffer, &shapes::title(model.shows), &shapes::of(model.shows)),
         ScreenOverlay::WhatIf(menu) => what_if(menu, model, (area, targets), buffer),
         ScreenOverlay::Setting(prompt) => setting(prompt, (area, targets), buffer),
         ScreenOverlay::Kinds(chosen) => {
-            let mut pane = frame((area, targets), buffer, 34, Kind::ALL.len(), "Jump to each …");
+            let mut pane = frame((area, targets), buffer, 34, Kind::ALL.len(), "Event type to jump to");
             for ((y, index), kind) in (1..).zip(0..).zip(Kind::ALL) {
                 let is_chosen = index == *chosen;
                 let style = if is_chosen { theme::leader() } else { theme::text() };
@@ -96,10 +97,10 @@ pub fn overlay(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&
     }
 }
 
-/// The menu of settings, and below them the faults of one target.
+/// Draws the what-if menu, which lists the settings followed by the faults for one target.
 fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
     let target = menu.targets.get(menu.target).map(|(name, _)| name.as_str());
-    let mut rows: Vec<(Option<usize>, String)> = vec![(None, "with another setting, from the start of the run:".to_owned())];
+    let mut rows: Vec<(Option<usize>, String)> = vec![(None, "rerun from the start with a different setting:".to_owned())];
     for (index, entry) in menu.entries().enumerate() {
         match entry {
             MenuEntry::Setting(change) => rows.push((Some(index), change.text.clone())),
@@ -107,7 +108,7 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
                 rows.push((Some(index), "any other setting …".to_owned()));
                 if let Some(target) = target {
                     let more =
-                        if menu.targets.len() > 1 { format!(" (Tab: {} others)", menu.targets.len() - 1) } else { String::new() };
+                        if menu.targets.len() > 1 { format!(" (Tab: {} more)", menu.targets.len() - 1) } else { String::new() };
                     rows.push((None, format!("after {}, {target} …{more}", model.now())));
                 }
             }
@@ -116,7 +117,7 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
     }
     let mut pane = frame(area, buffer, 78, rows.len(), "What if …");
     let room = usize::try_from(pane.height() - 2).unwrap_or(0);
-    // On a low screen the rows around the selected one are shown.
+    // If the menu is taller than the screen, show the rows around the selection.
     let selected = rows.iter().position(|(index, _)| *index == Some(menu.chosen)).unwrap_or(0);
     let first = (selected + 2).saturating_sub(room).min(rows.len().saturating_sub(room));
     for (y, (index, text)) in (1..).zip(rows.iter().skip(first).take(room)) {
@@ -136,11 +137,11 @@ fn what_if(menu: &Menu, model: &Model, area: Screen<'_>, buffer: &mut Buffer) {
     }
 }
 
-/// The prompt for a setting, with keys that match, or with what is wrong.
+/// Draws the setting prompt with either the matching keys or an error message.
 fn setting(prompt: &SettingPrompt, area: Screen<'_>, buffer: &mut Buffer) {
-    let mut pane = frame(area, buffer, 78, 7, "What if, from the start of the run, with KEY=VALUE …");
+    let mut pane = frame(area, buffer, 78, 7, "Rerun from the start with KEY=VALUE");
     let most = pane.width() - 5;
-    // The end of a long text is where the user writes.
+    // Show the end of a long input, because that is where the user is typing.
     let skipped = prompt.text.chars().count().saturating_sub(usize::try_from(most - 1).unwrap_or(0));
     let text: String = prompt.text.chars().skip(skipped).collect();
     let x = pane.put(2, 1, &text, theme::strong());
@@ -152,12 +153,12 @@ fn setting(prompt: &SettingPrompt, area: Screen<'_>, buffer: &mut Buffer) {
         return;
     }
     for (y, key) in (2..pane.height() - 1).zip(&prompt.keys) {
-        let hint = if y == 2 { "  (Tab takes it)" } else { "" };
+        let hint = if y == 2 { "  (Tab to complete)" } else { "" };
         pane.put_within(4, y, most - 2, &format!("{key}{hint}"), theme::dim());
     }
 }
 
-/// A list of pairs, in two columns if it has too many rows for one.
+/// Draws a list of terms and descriptions, using two columns if the list is too long for one.
 fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)]) {
     let room = usize::from(area.0.height).saturating_sub(2).max(1);
     let lists = if rows.len() > room { 2 } else { 1 };
@@ -173,11 +174,11 @@ fn page(area: Screen<'_>, buffer: &mut Buffer, title: &str, rows: &[(&str, &str)
     }
 }
 
-/// An empty box in the middle of the screen.
+/// Draws an empty box in the center of the screen and returns its pane.
 fn frame<'a>((area, targets): Screen<'a>, buffer: &'a mut Buffer, columns: u16, rows: usize, title: &str) -> Pane<'a> {
     let (columns, rows) = (columns.min(area.width), u16::try_from(rows).unwrap_or(0).saturating_add(2).min(area.height));
     let middle = Rect::new(area.x + (area.width - columns) / 2, area.y + (area.height - rows) / 2, columns, rows);
-    // The whole screen waits for the window, except for the keys in its last row.
+    // The overlay is modal, so it blocks clicks everywhere except on the keys in the last row.
     let above = i32::from(area.height) - 1;
     Pane::new(buffer, area).with_targets(targets).target(0, 0, i32::from(area.width), above, ClickTarget::Covered);
     let mut pane = Pane::new(buffer, middle).with_targets(targets);

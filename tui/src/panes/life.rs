@@ -1,4 +1,4 @@
-//! The life of the followed record, in place of the story: one sentence for each step.
+//! Draws the history of the followed record, one sentence per step, in place of the explanation pane.
 
 use super::put::{Pane, wrapped};
 use super::targets::ClickTarget;
@@ -8,12 +8,12 @@ use crate::screen::{Model, theme};
 pub fn draw(model: &Model, followed: &FollowedRecord, pane: &mut Pane<'_>) {
     let here = followed.moment_at(model.cursor());
     let known = followed.moments.iter().take_while(|moment| moment.step <= model.horizon()).count();
-    let title = format!("The life of {}", followed.place);
-    pane.heading(0, &title, &format!("{} of {known} · <> other records · r leaves", here + 1));
+    let title = format!("History of {}", followed.place);
+    pane.heading(0, &title, &format!("{} of {known} · <> other records · r exit", here + 1));
     let rows = pane.height() - 1;
     let text = followed.moments.get(here).map_or("", |moment| moment.text.as_str());
     let needed = i32::try_from(wrapped(text, pane.width() - 16).len()).unwrap_or(1).min(rows);
-    // Half of the other rows are for earlier steps, and more where few later ones follow.
+    // Give half of the remaining rows to earlier steps, or more if only a few later steps follow.
     let later = i32::try_from(known.saturating_sub(here + 1)).unwrap_or(i32::MAX);
     let before = (rows - needed - later.min((rows - needed) / 2)).max(0);
     let first = here.saturating_sub(usize::try_from(before).unwrap_or(0));

@@ -1,11 +1,9 @@
-//! The panes. Each is a pure function that draws the model into a part of a buffer.
+//! The panes of the terminal UI. Each pane is a pure function that draws the model into part of a buffer.
 //!
-//! To add a view, write its file, which implements [`ScreenView`], and add its line to the list below: the title, the keys, the help and
-//! `--view` read the list.
+//! To add a view, implement [`ScreenView`] in a new file and add a line to the `views!` list in this module. The title bar, the key
+//! bindings, the help and `--view` are all generated from that list.
 //!
-//! Invariant: a pane writes only through [`put::Pane`], so it never leaves its area and never panics.
-//!
-//! Called by: [`crate::screen::frame`].
+//! Invariant: a pane draws only through [`put::Pane`], so it never writes outside its area and never panics.
 
 pub mod cluster;
 pub mod events;
@@ -37,19 +35,19 @@ use view::ScreenView;
 
 macro_rules! views {
     ($($(#[$default:ident])? $kind:ident: $view:expr,)*) => {
-        /// A view of the screen.
+        /// A view of the terminal UI.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub enum ViewKind { $($(#[$default])? $kind),* }
 
         impl ViewKind {
-            /// All views, in the order of their keys.
+            /// All views, in the order of their number keys.
             pub const ALL: [Self; [$(stringify!($kind)),*].len()] = [$(Self::$kind),*];
 
             pub(crate) fn view(self) -> &'static dyn ScreenView {
                 match self { $(Self::$kind => &$view),* }
             }
 
-            /// What its key does.
+            /// Returns the action of the view's number key.
             pub(crate) fn action(self) -> fn() -> ScreenMessage {
                 match self { $(Self::$kind => || ScreenMessage::Show(Self::$kind)),* }
             }
@@ -57,7 +55,7 @@ macro_rules! views {
     };
 }
 
-// In the order of their keys: `1` shows the first.
+// The order determines the number keys: `1` selects the first view.
 views! {
     Cluster: cluster::ClusterView,
     #[default] Logs: lanes::LogsView,
@@ -67,7 +65,7 @@ views! {
     Futures: futures::FuturesView,
 }
 
-/// The areas of the panes. `None`: the screen is too small.
+/// Returns the areas of the panes, or `None` if the screen is too small.
 #[must_use]
 pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
     let rows = |rows: i32| u16::try_from(rows).unwrap_or(u16::MAX);
@@ -81,7 +79,7 @@ pub fn areas(model: &Model, area: Rect) -> Option<Areas> {
     Some(areas)
 }
 
-/// Draws a frame. `targets`: where the panes note what clicks mean.
+/// Draws a frame. If `targets` is given, the panes add their click targets to it.
 pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Targets>) {
     let Some(areas) = areas(model, area) else {
         return notice(area, buffer);
@@ -108,7 +106,7 @@ pub fn draw(model: &Model, area: Rect, buffer: &mut Buffer, targets: Option<&Tar
 fn notice(area: Rect, buffer: &mut Buffer) {
     let mut pane = Pane::new(buffer, area);
     let (width, height) = layout::SIZE_MIN;
-    let words = format!("tribunal needs {width}x{height} (this is {}x{}); q quits", area.width, area.height);
+    let words = format!("the terminal must be at least {width}x{height} but is {}x{}; press q to quit", area.width, area.height);
     let rows = i32::try_from(put::wrapped(&words, pane.width() - 1).len()).unwrap_or(1);
     let y = ((pane.height() - rows) / 2).max(0);
     let room = pane.height() - y;

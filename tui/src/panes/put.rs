@@ -1,6 +1,6 @@
-//! Drawing in a part of the screen, clipped on all four sides. Each character takes one column.
+//! Drawing primitives for a rectangular part of the screen, clipped on all four sides. Each character occupies one column.
 //!
-//! Invariant: no call writes outside the pane or panics, whatever its coordinates.
+//! Invariant: no call writes outside the pane or panics, regardless of its coordinates.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
@@ -9,38 +9,38 @@ use ratatui_core::style::Style;
 use super::targets::{ClickTarget, Targets};
 use crate::screen::theme;
 
-/// A part of a buffer, with its own coordinates from its top left corner.
+/// A rectangular part of a buffer. Coordinates are relative to the pane's top-left corner.
 pub struct Pane<'a> {
     buffer: &'a mut Buffer,
     area: Rect,
-    /// Where it notes what a click means. `None`: nobody asks.
+    /// The list that collects click targets, or `None` if the caller does not need them.
     targets: Option<&'a Targets>,
 }
 
 impl<'a> Pane<'a> {
-    /// The part of a buffer in `area`, as far as the buffer has it.
+    /// Creates a pane for `area`, clipped to the buffer.
     pub fn new(buffer: &'a mut Buffer, area: Rect) -> Self {
         let area = area.intersection(buffer.area);
         Self { buffer, area, targets: None }
     }
 
-    /// The same pane, which notes what clicks on it mean.
+    /// Returns this pane, configured to add its click targets to `targets`.
     #[must_use]
     pub fn with_targets(self, targets: Option<&'a Targets>) -> Self {
         Self { targets, ..self }
     }
 
-    /// Notes what a click on a part of the pane means.
+    /// Registers a click target for a rectangle in the pane.
     pub fn target(&mut self, x: i32, y: i32, width: i32, height: i32, target: ClickTarget) {
         let Some(targets) = self.targets else { return };
         let part = self.part(x, y, width, height).area;
-        // A part beyond an edge has no cell.
+        // A rectangle outside the pane is clipped to an empty area.
         if !part.is_empty() {
             targets.add(part, target);
         }
     }
 
-    /// A part of the pane, with its own coordinates.
+    /// Returns a subpane with its own coordinate system.
     pub fn part(&mut self, x: i32, y: i32, width: i32, height: i32) -> Pane<'_> {
         let inside = |value: i32, most: u16| u16::try_from(value.max(0)).unwrap_or(u16::MAX).min(most);
         let (x, y) = (inside(x, self.area.width), inside(y, self.area.height));
@@ -59,7 +59,7 @@ impl<'a> Pane<'a> {
         i32::from(self.area.height)
     }
 
-    /// Writes text from a column on. Returns the column after it, also if it is clipped.
+    /// Writes text starting at column `x`. Returns the column after the text, even if the text is clipped.
     pub fn put(&mut self, x: i32, y: i32, text: &str, style: Style) -> i32 {
         let mut x = x;
         for glyph in text.chars() {
@@ -69,12 +69,12 @@ impl<'a> Pane<'a> {
         x
     }
 
-    /// Writes text that ends before column `end`.
+    /// Writes right-aligned text that ends just before column `end`.
     pub fn put_left_of(&mut self, end: i32, y: i32, text: &str, style: Style) {
         self.put(end.saturating_sub(width(text)), y, text, style);
     }
 
-    /// Writes text, cut to `most` columns with `…` when it is longer.
+    /// Writes text, truncating it with `…` if it is longer than `most` columns.
     pub fn put_within(&mut self, x: i32, y: i32, most: i32, text: &str, style: Style) -> i32 {
         self.put(x, y, &shortened(text, most), style)
     }
@@ -85,27 +85,27 @@ impl<'a> Pane<'a> {
         }
     }
 
-    /// Writes one glyph if the cell is blank, and keeps its background.
+    /// Writes one glyph if the cell is blank, keeping the cell's background.
     pub fn glyph_if_blank(&mut self, x: i32, y: i32, glyph: char, style: Style) {
         if let Some(cell) = self.cell(x, y).filter(|cell| cell.symbol() == " ") {
             cell.set_char(glyph).set_style(style);
         }
     }
 
-    /// Whether these columns of a row are blank. Columns outside the pane are not.
+    /// Returns whether a range of columns in a row is blank. Columns outside the pane do not count as blank.
     #[must_use]
     pub fn is_blank(&mut self, from: i32, end: i32, y: i32) -> bool {
         (from..end).all(|x| self.cell(x, y).is_some_and(|cell| cell.symbol() == " "))
     }
 
-    /// Whether a cell is the gap between two words, which a glyph would join.
+    /// Returns whether a cell is the space between two words, where a glyph would join the words together.
     #[must_use]
     pub fn is_between_words(&mut self, x: i32, y: i32) -> bool {
         let is_letter = |cell: &mut ratatui_core::buffer::Cell| cell.symbol().chars().all(char::is_alphanumeric);
         [x - 1, x + 1].into_iter().all(|beside| self.cell(beside, y).is_some_and(is_letter))
     }
 
-    /// Whether a cell has this glyph.
+    /// Returns whether a cell contains the given glyph.
     #[must_use]
     pub fn has(&mut self, x: i32, y: i32, glyph: char) -> bool {
         self.cell(x, y).is_some_and(|cell| cell.symbol().chars().eq([glyph]))
@@ -130,12 +130,12 @@ impl<'a> Pane<'a> {
         }
     }
 
-    /// A line across the pane, with a title at the left and a note at the right.
+    /// Draws a horizontal rule across the pane, with a title on the left and a note on the right.
     pub fn heading(&mut self, y: i32, title: &str, right: &str) {
         self.heading_styled(y, title, right, theme::strong());
     }
 
-    /// The same, with a style for the title.
+    /// Like [`Pane::heading`], but draws the title in the given style.
     pub fn heading_styled(&mut self, y: i32, title: &str, right: &str, style: Style) {
         for x in 0..self.width() {
             self.glyph(x, y, '─', theme::faint());
@@ -149,7 +149,7 @@ impl<'a> Pane<'a> {
         }
     }
 
-    /// Writes a text with line breaks, in at most `rows` rows; a longer one ends with `…`. Returns the number of rows.
+    /// Writes wrapped text in at most `rows` rows, ending with `…` if the text does not fit. Returns the number of rows used.
     pub fn prose(&mut self, x: i32, y: i32, rows: i32, text: &str, style: Style) -> i32 {
         let lines = wrapped(text, self.width() - x - 1);
         let mut taken = 0;
@@ -173,13 +173,13 @@ impl<'a> Pane<'a> {
     }
 }
 
-/// The width of a text as [`Pane::put`] draws it, in columns.
+/// Returns the number of columns that [`Pane::put`] uses for a text.
 #[must_use]
 pub fn width(text: &str) -> i32 {
     i32::try_from(text.chars().count()).unwrap_or(i32::MAX)
 }
 
-/// Cuts a text to `most` columns. A cut text ends with `…`.
+/// Truncates a text to `most` columns. Truncated text ends with `…`.
 #[must_use]
 pub fn shortened(text: &str, most: i32) -> String {
     let most = usize::try_from(most).unwrap_or(0);
@@ -193,7 +193,7 @@ pub fn shortened(text: &str, most: i32) -> String {
     short
 }
 
-/// Cuts a name to `most` columns in its middle: the names of partitions and clients differ at their ends.
+/// Shortens a name to `most` columns by removing its middle, because partition and client names usually differ at the end.
 #[must_use]
 pub fn short_name(name: &str, most: i32) -> String {
     let room = usize::try_from(most).unwrap_or(0);
@@ -205,8 +205,8 @@ pub fn short_name(name: &str, most: i32) -> String {
     letters.iter().take(room - 1 - end).chain(&['…']).chain(letters.iter().skip(letters.len() - end)).collect()
 }
 
-/// Cuts names to `most` columns so that no two of them look alike, if there is any room for a difference: at the end, else in the middle,
-/// else before what tells them apart.
+/// Shortens names to `most` columns while keeping them distinguishable where possible. The function first tries to drop the ends of
+/// the names, then their middles, and finally their common prefix.
 #[must_use]
 pub fn distinct(names: &[&str], most: i32) -> Vec<String> {
     let differ = |short: &[String]| {
@@ -222,7 +222,7 @@ pub fn distinct(names: &[&str], most: i32) -> Vec<String> {
     if differ(&in_middle) {
         return in_middle;
     }
-    // Without what all of them begin with, the difference is in front.
+    // Removing the common prefix moves the difference to the front.
     let common = names.iter().skip(1).fold(names.first().map_or(0, |name| name.chars().count()), |common, name| {
         let first = names.first().map_or("", |first| *first);
         first.chars().zip(name.chars()).take(common).take_while(|(one, other)| one == other).count()
@@ -231,7 +231,7 @@ pub fn distinct(names: &[&str], most: i32) -> Vec<String> {
     names.iter().map(rest).collect()
 }
 
-/// A duration in at most five columns: `3.1ms`, `420ms`, `1.25s`, `64s`.
+/// Formats a duration in at most five columns, such as `3.1ms`, `420ms`, `1.25s` or `64s`.
 #[must_use]
 pub fn short_time(us: u64) -> String {
     match us {
@@ -242,7 +242,7 @@ pub fn short_time(us: u64) -> String {
     }
 }
 
-/// Breaks a text into lines of at most `most` columns, at spaces if possible.
+/// Wraps a text into lines of at most `most` columns, breaking at spaces where possible.
 #[must_use]
 pub fn wrapped(text: &str, most: i32) -> Vec<String> {
     let most = usize::try_from(most).unwrap_or(0).max(1);
@@ -270,7 +270,7 @@ pub fn wrapped(text: &str, most: i32) -> Vec<String> {
     lines
 }
 
-/// Replaces a character that does not take exactly one column by `?`.
+/// Returns `?` in place of any character that is not exactly one column wide.
 fn narrow(glyph: char) -> char {
     if unicode_width::UnicodeWidthChar::width(glyph) == Some(1) { glyph } else { '?' }
 }

@@ -1,4 +1,4 @@
-//! Processes and checks, at the right of wide screens.
+//! Draws the lists of processes and checks on the right side of a wide screen.
 
 use tribunal::ids::ProcessId;
 use tribunal::trace::view::{ProcessState, ProcessView};
@@ -32,7 +32,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     pane.heading(y + 1, "Checks", "at this step");
     pane.glyph(0, y + 1, '├', theme::faint());
     for (y, finding) in (y + 2..pane.height()).zip(&model.recording.findings) {
-        // The findings are those of the whole run: one from a later step is not shown yet.
+        // The findings cover the whole run, so hide any finding from a step after the cursor.
         let is_known = finding.step.is_none_or(|step| step <= model.cursor());
         let (mark, style) = match (finding.is_violation && is_known, finding.status.as_str()) {
             (true, _) => ('✗', theme::fault()),
@@ -42,7 +42,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         };
         pane.glyph(2, y, mark, style);
         let x = pane.put_within(4, y, pane.width() - 20, &finding.name, style);
-        let status = if is_known { finding.status.as_str() } else { "not yet" };
+        let status = if is_known { finding.status.as_str() } else { "pending" };
         pane.put_within(x + 2, y, pane.width() - x - 3, status, style);
     }
 }
@@ -57,7 +57,7 @@ fn row(model: &Model, pane: &mut Pane<'_>, y: i32, process: &ProcessView, name: 
     }
     if !cut.is_empty() {
         let peers: Vec<String> = cut.iter().map(|peer| model.recording.names.process(*peer).into_owned()).collect();
-        words.push_str(&format!(" · cut from {}", peers.join(", ")));
+        words.push_str(&format!(" · no link to {}", peers.join(", ")));
     }
     if process.incarnation.0 > 1 {
         words.push_str(&format!(" · incarnation {}", process.incarnation));

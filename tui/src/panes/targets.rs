@@ -1,4 +1,4 @@
-//! What a click means, noted by the panes while they draw: only they know where their rows and records are.
+//! Click targets. The panes register their targets while they draw, because only a pane knows where its rows and records are.
 
 use std::cell::RefCell;
 
@@ -9,25 +9,25 @@ use crate::screen::ScreenMessage;
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum ClickTarget {
-    /// Goes to a step.
+    /// Moves the cursor to a step.
     Step(Step),
-    /// Goes to a row of the comparison of two runs.
+    /// Moves the cursor to a row in the comparison of two runs.
     Row(usize),
     /// Follows a record.
     Record(TopicPartition, Offset, Digest),
-    /// Selects a partition by its index, or opens its logs if it is selected.
+    /// Selects a partition by index, or opens its logs if the partition is already selected.
     Partition(usize),
     /// Selects a server by its index in the Cluster view.
     Server(usize),
-    /// Takes an entry of the open menu.
+    /// Activates an entry of the open menu.
     Entry(usize),
-    /// Does what a key does.
+    /// Performs the action of a key.
     Key(ScreenMessage),
-    /// A window is there: what is below cannot be reached.
+    /// Ignores the click, because an overlay covers this area.
     Covered,
 }
 
-/// The targets of a frame. Later ones are on top.
+/// The click targets of a frame. A later target covers an earlier one.
 #[derive(Debug, Default)]
 pub struct Targets(RefCell<Vec<(Rect, ClickTarget)>>);
 

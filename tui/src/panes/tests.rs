@@ -1,4 +1,4 @@
-//! Transactions in the Logs and Groups views: one is committed, one aborted, and one stays open.
+//! Tests how the Logs and Groups views show a committed transaction, an aborted transaction and an open transaction.
 
 use std::sync::{Arc, LazyLock};
 
@@ -63,7 +63,7 @@ fn text(model: &Model) -> String {
     snapshot(model, (100, 30).into(), Format::Text, Look::default())
 }
 
-/// The first row with a text.
+/// Returns the first row that contains the given text.
 fn row<'a>(shown: &'a str, of: &str) -> &'a str {
     shown.lines().find(|line| line.contains(of)).unwrap_or_else(|| panic!("no row of {of}:\n{shown}"))
 }
@@ -119,9 +119,9 @@ fn a_transactional_id_has_its_state_producer_and_time_left() {
     };
     assert_eq!(columns("0.5s"), ["shop", "not", "used", "yet"]);
     assert_eq!(columns("1.9s"), ["shop", "Empty", "0", "0", "—", "—"]);
-    // The default of `transaction.timeout.ms` in this profile, less the time since the first record.
+    // The remaining time is this profile's default `transaction.timeout.ms` minus the time since the first record.
     assert_eq!(columns("2.3s"), ["shop", "Ongoing", "0", "0", "5.81s", "orders-0"]);
     assert_eq!(columns("3.9s"), ["shop", "CompleteAbort", "0", "2", "—", "—"]);
     let shown = text(&at("4.9s", ViewKind::Groups));
-    assert!(row(&shown, "Transactions").ends_with("1 open of 1 ─"), "{shown}");
+    assert!(row(&shown, "Transactions").ends_with("1 of 1 open ─"), "{shown}");
 }

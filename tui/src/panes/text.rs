@@ -1,4 +1,4 @@
-//! The Story view: all beats as text, with the logs beside them on wide screens.
+//! The Story view, which lists all key events as text. On a wide screen, the logs appear next to the text.
 
 use tribunal::ids::{ProcessId, Step};
 
@@ -9,18 +9,18 @@ use super::view::{ScreenView, ViewText};
 use crate::screen::lines::StoryLine;
 use crate::screen::{Model, Recording, ViewKind, theme};
 
-/// From this width on the logs are beside the text.
+/// The minimum width at which the logs are shown next to the text.
 const WIDE: i32 = 120;
-/// The columns before the text: the time and the sign.
+/// The number of columns to the left of the text, which hold the time and a symbol.
 const LEFT: i32 = 14;
-/// The most rows of one beat.
+/// The maximum number of rows for one key event.
 const ROWS: i32 = 3;
 
 pub(super) struct StoryView;
 
 impl ScreenView for StoryView {
     fn text(&self) -> &'static ViewText {
-        &ViewText { name: "Story", option: "story", about: "All beats as text", key: "Story: all beats as text", symbols: SYMBOLS }
+        &ViewText { name: "Story", option: "story", about: "The key events of the run as text", key: "Story: key events as text", symbols: SYMBOLS }
     }
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>) {
@@ -29,11 +29,11 @@ impl ScreenView for StoryView {
 
     fn zoom(&self, model: &mut Model) {
         model.unfolds_all = !model.unfolds_all;
-        let words = if model.unfolds_all { "all beats" } else { "set-up and routine are folded" };
+        let words = if model.unfolds_all { "showing all key events" } else { "setup and routine events are collapsed" };
         model.notice = Some(words.to_owned());
     }
 
-    /// Moves to another line.
+    /// Moves the cursor to the next or previous line.
     fn select(&self, model: &mut Model, by: isize) {
         let next = |line| if by > 0 { model.line_after(line) } else { model.line_before(line) };
         let step = model.line_at(model.cursor()).and_then(next).map(StoryLine::step);
@@ -44,7 +44,7 @@ impl ScreenView for StoryView {
         }
     }
 
-    /// Opens a folded line. At any other it shows the logs.
+    /// Expands a collapsed line, or switches to the Logs view if the line is not collapsed.
     fn open(&self, model: &mut Model) {
         match model.line_at(model.cursor()) {
             Some(StoryLine::Folded(folded)) => {
@@ -58,10 +58,10 @@ impl ScreenView for StoryView {
 
 const SYMBOLS: &[(&str, &str)] = &[
     ("▶", "the cursor"),
-    ("⋯", "folded steps: Enter opens them, z all"),
-    ("⇒ ⇐", "sent, received"),
-    ("╳ !", "lost, refused"),
-    ("★ ✖ ≠", "election, crash, fault"),
+    ("⋯", "collapsed steps (Enter expands them, z expands all)"),
+    ("⇒ ⇐", "sent; received"),
+    ("╳ !", "lost; rejected"),
+    ("★ ✖ ≠", "election; crash; fault"),
 ];
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
@@ -72,7 +72,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// A line with its text, which is made once for a frame.
+/// A line with its text, which is formatted once per frame.
 struct TextRow<'a> {
     line: StoryLine<'a>,
     sign: char,
@@ -89,11 +89,11 @@ impl<'a> TextRow<'a> {
 }
 
 fn text(model: &Model, pane: &mut Pane<'_>) {
-    pane.heading(0, "Story", "↑↓ read · Enter opens");
+    pane.heading(0, "Story", "↑↓ move · Enter open");
     let Some(here) = model.line_at(model.cursor()) else { return };
     let rows = pane.height() - 1;
     let row = TextRow::new(model, here, pane.width());
-    // The lines above the cursor fill half of the pane, and more where few follow.
+    // The lines above the cursor fill half of the pane, or more if only a few lines follow the cursor.
     let below = lines(model, here, rows, pane.width(), Model::line_after);
     let taken = below.iter().map(|row| row.rows).sum::<i32>() + row.rows;
     let mut lines = lines(model, here, (rows - taken).max(rows / 2 - row.rows), pane.width(), Model::line_before);
@@ -109,7 +109,7 @@ fn text(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// The lines after or before one, as many as fit into `rows`.
+/// Returns as many lines after or before `from` as fit in `rows` rows.
 fn lines<'a>(
     model: &'a Model,
     from: StoryLine<'a>,
@@ -134,7 +134,7 @@ fn lines<'a>(
     lines
 }
 
-/// The sign and the text of a line.
+/// Returns the symbol and text of a line.
 fn words(model: &Model, line: StoryLine<'_>) -> (char, String) {
     match line {
         StoryLine::Folded(folded) => ('⋯', folded.text.clone()),
@@ -142,7 +142,7 @@ fn words(model: &Model, line: StoryLine<'_>) -> (char, String) {
     }
 }
 
-/// The sign and the text of an event, with its process.
+/// Returns the symbol and text of an event, prefixed with the name of its process.
 pub(super) fn event_words(recording: &Recording, step: Step) -> (char, String) {
     let Some(event) = recording.trace.event(step) else { return (' ', String::new()) };
     let text = event.text(&recording.names, recording.events());
@@ -151,7 +151,7 @@ pub(super) fn event_words(recording: &Recording, step: Step) -> (char, String) {
     (text.mark.sign(), words)
 }
 
-/// Draws a line. Returns its number of rows.
+/// Draws a line and returns the number of rows used.
 fn draw_line(model: &Model, pane: &mut Pane<'_>, y: i32, room: i32, row: &TextRow<'_>, is_here: bool) -> i32 {
     let line = row.line;
     let is_later = line.step() > model.cursor();

@@ -1,4 +1,4 @@
-//! The timeline: the past solid, the future dashed, with marks for faults and important events.
+//! Draws the timeline. The past is a solid line and the future is dashed, with markers for faults and important events.
 
 use std::collections::BTreeSet;
 
@@ -12,22 +12,22 @@ use crate::screen::recording::MarkKind;
 use crate::screen::update::speed_words;
 use crate::screen::{Model, theme};
 
-/// The share of futures that fail, in eighths.
+/// The bar glyphs for the fraction of reruns that fail, in eighths.
 const LEVELS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-/// With fewer rows the story says too little.
+/// The minimum height at which the explanation pane is still useful.
 const STORY_MIN: u16 = 4;
 
-/// The columns before and after the bar.
+/// The margin on each side of the bar, in columns.
 const EDGE: i32 = 2;
 
-/// `has_command`: whether the title has it in rows of its own.
+/// Draws the timeline. `has_command` indicates that the title bar already shows the command in separate rows.
 pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let playing = if model.is_playing { "playing" } else { "paused" };
     let beats = &model.recording.beats;
     let beat = beats.partition_point(|beat| *beat <= model.cursor());
     let (step, last) = (model.cursor().0, model.recording.last().0);
-    let beats = format!("beat {beat} of {}", beats.len());
-    let counts = format!("step {step} of {last} · {beats} · {playing} {}", speed_words(model.speed));
+    let beats = format!("key event {beat}/{}", beats.len());
+    let counts = format!("step {step}/{last} · {beats} · {playing} {}", speed_words(model.speed));
     let command = title::for_timeline(model, pane.width(), has_command);
     match (model.recording.violation_by(model.cursor()), command) {
         (Some(finding), command) => {
@@ -48,7 +48,7 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let end = end(model);
     let here = column(model.now(), end, cells);
     match &model.other {
-        // One ruler for both runs, the original above. There is no row for labels then.
+        // Both runs share one time axis, with the original run on top. This leaves no row for labels.
         Some(other) => {
             bar(other, end, pane, 1);
             bar(model, end, pane, 2);
@@ -65,7 +65,7 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     }
 }
 
-/// The line of other futures gets a row of the story.
+/// Takes one row from the explanation pane for the failure probability chart.
 pub fn make_room(model: &Model, areas: &mut Areas) {
     if model.doom.is_some() && model.other.is_none() && areas.story.height > STORY_MIN {
         areas.story.height -= 1;
@@ -74,7 +74,7 @@ pub fn make_room(model: &Model, areas: &mut Areas) {
     }
 }
 
-/// How many futures with other luck fail all the same, from each time on.
+/// Draws the fraction of reruns that still fail when the random choices are changed from each point in time onward.
 fn futures(doom: &Doom, model: &Model, pane: &mut Pane<'_>, y: i32) {
     let cells = pane.width() - 2 * EDGE;
     let end = end(model);
@@ -88,19 +88,19 @@ fn futures(doom: &Doom, model: &Model, pane: &mut Pane<'_>, y: i32) {
     }
     let last = doom.moments.last().map_or(0, |last| column(last.at, end, cells));
     pane.glyph(EDGE + last, y, '█', theme::fault());
-    let words = format!("fails with other luck, of {}", doom.futures);
+    let words = format!("failure rate in {} reruns", doom.futures);
     if EDGE + last + 2 + width(&words) < pane.width() {
         pane.put(EDGE + last + 2, y, &words, theme::dim());
     }
 }
 
-/// The time at the right end: that of the longer run.
+/// Returns the time at the right end of the timeline, which is the end of the longer run.
 fn end(model: &Model) -> Instant {
     let other = model.other.as_ref().map_or(Instant::ZERO, |other| other.recording.end());
     model.recording.end().max(other)
 }
 
-/// The course of one run, with its marks.
+/// Draws the bar of one run with its markers.
 fn bar(model: &Model, end: Instant, pane: &mut Pane<'_>, y: i32) {
     let cells = pane.width() - 2 * EDGE;
     let here = column(model.now(), end, cells);
@@ -108,8 +108,8 @@ fn bar(model: &Model, end: Instant, pane: &mut Pane<'_>, y: i32) {
         let (glyph, style) = if x < here { ('━', theme::dim()) } else { ('╌', theme::faint()) };
         pane.glyph(EDGE + x, y, glyph, style);
     }
-    // Marks are in order of time. If several share a column, the most important one is shown. A long run has ten thousands of them, so each
-    // column is found only once.
+    // The markers are sorted by time. If several markers share a column, the most important marker is shown. A long run has tens of
+    // thousands of markers, so each column is located only once.
     let mut marks = model.recording.marks.as_slice();
     while let Some(first) = marks.first() {
         let x = column(first.at, end, cells);
@@ -137,7 +137,7 @@ fn labels(model: &Model, pane: &mut Pane<'_>, here: i32, cells: i32) {
     pane.put(x, 2, &text, theme::strong());
     let (mut left, right) = (x + width(&text) + 3, EDGE + cells - width(&end) - 1);
     let before = x - 1;
-    // The legend goes where there is more room.
+    // Put the legend on the side of the cursor that has more room.
     let mut limit = right;
     if before - (EDGE + 4) > right - left {
         (left, limit) = (EDGE + 4, before);
@@ -156,14 +156,14 @@ fn labels(model: &Model, pane: &mut Pane<'_>, here: i32, cells: i32) {
     }
 }
 
-/// The column of a time on a bar with this number of columns.
+/// Returns the column for a time on a bar that is `cells` columns wide.
 fn column(at: Instant, end: Instant, cells: i32) -> i32 {
     let (last, end) = (u64::try_from(cells - 1).unwrap_or(0), end.0.max(1));
     let cell = u128::from(at.0) * u128::from(last) / u128::from(end);
     i32::try_from(cell).unwrap_or(i32::MAX).min(cells - 1)
 }
 
-/// The time at a column of the pane.
+/// Returns the time that corresponds to a column of the pane.
 #[must_use]
 pub fn time_at(model: &Model, pane_width: i32, column: i32) -> Instant {
     let cells = (pane_width - 2 * EDGE).max(2);

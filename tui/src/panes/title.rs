@@ -1,17 +1,18 @@
-//! The first row: the command that reproduces the frame, and the views by name. On a narrow screen the command is in the heading of the
-//! timeline, and a long one has rows of its own.
+//! Draws the title bar, which shows the view tabs and the command that reproduces the frame. On a narrow screen, the command moves
+//! to the timeline's heading. A long command gets separate rows.
 
 use super::put::{Pane, shortened, width, wrapped};
 use crate::screen::{Model, ViewKind, theme};
 
-/// A screen with fewer rows has no rows to spare for a long command.
+/// The minimum screen height at which a long command gets separate rows.
 const HEIGHT_FOR_MORE: u16 = 28;
-/// The most rows of the title.
+/// The maximum height of the title bar, in rows.
 const ROWS_MAX: usize = 4;
-/// What the heading of the timeline needs beside the command: `beat 2398 of 5739`, and the lines around both.
+/// The number of columns that the timeline's heading needs next to the command, for `key event 2398/5739` and the surrounding
+/// rules.
 const BESIDE_COMMAND: i32 = 27;
 
-/// Where the command is.
+/// The place where the command is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CommandRow {
     BesideTabs,
@@ -30,14 +31,15 @@ fn command_row(model: &Model, columns: i32) -> CommandRow {
     }
 }
 
-/// The command, if the timeline has to show it. On a low screen its end may be cut off: `y` copies all of it.
+/// Returns the command if the timeline's heading must show it. On a short screen the command may be truncated, but `y` always
+/// copies the whole command.
 #[must_use]
 pub fn for_timeline(model: &Model, columns: i32, has_own_rows: bool) -> Option<String> {
     let is_meant = command_row(model, columns) != CommandRow::BesideTabs && !has_own_rows;
     is_meant.then(|| shortened(&model.command(), columns - BESIDE_COMMAND))
 }
 
-/// The number of rows that the title needs on a screen of this size.
+/// Returns the number of rows that the title bar needs on a screen of the given size.
 #[must_use]
 pub fn rows(model: &Model, columns: u16, height: u16) -> u16 {
     let columns = i32::from(columns);
@@ -66,7 +68,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// The view whose name is at a column of the first row.
+/// Returns the view whose tab is at the given column of the first row.
 #[must_use]
 pub fn view_at(model: &Model, columns: i32, column: i32) -> Option<ViewKind> {
     let mut end = columns - 1 - tabs_width(model, columns);
@@ -85,7 +87,7 @@ fn tabs_width(model: &Model, columns: i32) -> i32 {
     tabs(model, columns).iter().map(|(words, _)| width(words)).sum()
 }
 
-/// The views with their keys and names; on a very narrow screen only the one that is shown has its name.
+/// Returns the tab labels, each with a number key and a view name. On a very narrow screen, only the active tab shows its name.
 fn tabs(model: &Model, columns: i32) -> Vec<(String, bool)> {
     let tabs = |has_name: fn(bool) -> bool| -> Vec<(String, bool)> {
         let tab = |shows: ViewKind| {
@@ -98,6 +100,6 @@ fn tabs(model: &Model, columns: i32) -> Vec<(String, bool)> {
     };
     let named = tabs(|_| true);
     let taken: i32 = named.iter().map(|(words, _)| width(words)).sum();
-    // The name of the run needs some columns, too.
+    // Leave some columns for the name of the run.
     if taken + 12 <= columns { named } else { tabs(|is_shown| is_shown) }
 }

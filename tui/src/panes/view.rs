@@ -1,4 +1,5 @@
-//! The trait of a view: all that is special about it. Each view implements it in its file; their list is in [`panes`](super).
+//! The trait that defines the behavior of a view. Each view implements the trait in its own file, and [`panes`](super) lists all
+//! views.
 
 use tribunal::ids::ProcessId;
 
@@ -6,57 +7,58 @@ use super::ViewKind;
 use super::put::Pane;
 use crate::screen::Model;
 
-/// What a view is called, and what the help says about it.
+/// The name and help text of a view.
 #[derive(Debug)]
 pub(crate) struct ViewText {
-    /// In the title.
+    /// The name shown in the title bar.
     pub name: &'static str,
-    /// The word for `--view`.
+    /// The value that selects the view with `--view`.
     pub option: &'static str,
-    /// For `--help`, without a full stop.
+    /// The description for `--help`, without a final period.
     pub about: &'static str,
-    /// For the list of keys.
+    /// The description in the list of keys.
     pub key: &'static str,
-    /// Its symbols with their meanings, the most frequent first. A test finds glyphs that are missing.
+    /// The view's symbols with their meanings, most frequent first. A test checks that no glyph is missing.
     pub symbols: &'static [(&'static str, &'static str)],
 }
 
-/// A view of the screen: its words, its area, and what the keys do in it.
+/// A view of the terminal UI, which defines its text, its size and its response to keys.
 pub(crate) trait ScreenView {
     fn text(&self) -> &'static ViewText;
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>);
 
-    /// The rows that it can use, of `most`. The list of events gets the others.
+    /// Returns the number of rows that the view can fill, given that `most` rows are available. The event list gets the remaining
+    /// rows.
     fn preferred_rows(&self, _model: &Model, most: i32) -> i32 {
         most
     }
 
-    /// With fewer rows it hides something important.
+    /// Returns the number of rows below which the view must hide important information.
     fn minimum_rows(&self, _model: &Model) -> i32 {
         0
     }
 
-    /// Whether it takes the area of the processes and checks, too.
+    /// Returns whether the view also uses the area of the process and check lists.
     fn covers_side(&self) -> bool {
         false
     }
 
-    /// The selected server. The menu of `f` has its faults.
+    /// Returns the selected server. The what-if menu (`f`) offers faults for this server.
     fn selected_server(&self, _model: &Model) -> Option<ProcessId> {
         None
     }
 
-    /// Its number was pressed, and it is shown.
+    /// Called after the user selects the view with its number key.
     fn enter(&self, _model: &mut Model) {}
 
-    /// `z`: shows more or less.
+    /// Handles `z`, which changes the level of detail.
     fn zoom(&self, model: &mut Model) {
         (model.zoom, model.hand) = (model.zoom.next(), None);
-        model.notice = Some(format!("records: {}", model.zoom.name()));
+        model.notice = Some(format!("zoom: {}", model.zoom.name()));
     }
 
-    /// `Tab`, and with -1 `⇧Tab`: goes to another pane, partition or group.
+    /// Handles `Tab` (`by` is 1) and `⇧Tab` (`by` is -1), which move to another pane, partition or group.
     fn next_pane(&self, model: &mut Model, by: isize) {
         let count = model.recording.partitions.len();
         if count > 1 {
@@ -64,12 +66,12 @@ pub(crate) trait ScreenView {
         }
     }
 
-    /// `↓`, and with -1 `↑`: selects another row.
+    /// Handles `↓` (`by` is 1) and `↑` (`by` is -1), which select another row.
     fn select(&self, model: &mut Model, by: isize) {
         select_partition(model, by);
     }
 
-    /// `Enter`: opens what is selected.
+    /// Handles `Enter`, which opens the selection.
     fn open(&self, model: &mut Model) {
         model.shows = ViewKind::Logs;
     }
@@ -79,30 +81,30 @@ pub(super) fn select_partition(model: &mut Model, by: isize) {
     (model.chosen, model.hand) = (Some(moved(model.partition(), by, model.recording.partitions.len())), None);
 }
 
-/// Another index of a list. The selection stops at the ends.
+/// Moves an index within a list, stopping at either end.
 pub(super) fn moved(index: usize, by: isize, count: usize) -> usize {
     index.saturating_add_signed(by).min(count.saturating_sub(1))
 }
 
-/// Another index of a list. After the last comes the first.
+/// Moves an index within a list, wrapping around at either end.
 pub(super) fn cycled(index: usize, by: isize, count: usize) -> usize {
     (index + count).saturating_add_signed(by) % count.max(1)
 }
 
 impl ViewKind {
-    /// Its key and its name, such as `2 Logs`.
+    /// Returns the view's number key and name, such as `2 Logs`.
     #[must_use]
     pub fn name(self) -> String {
         format!("{} {}", self.index() + 1, self.view().text().name)
     }
 
-    /// Its name on the command line.
+    /// Returns the view's name on the command line.
     #[must_use]
     pub fn option(self) -> &'static str {
         self.view().text().option
     }
 
-    /// What it shows, without a full stop.
+    /// Returns a description of the view, without a final period.
     #[must_use]
     pub fn about(self) -> &'static str {
         self.view().text().about

@@ -1,6 +1,5 @@
-//! A list of scenarios on the terminal, with the full description of the selected one below. `/` filters it by text.
-//!
-//! Called by: `tribunal` alone.
+//! The scenario picker that `tribunal` shows when it is run without arguments. The full description of the selected scenario
+//! appears below the list, and `/` filters the list.
 
 use std::io::{self, stdout};
 
@@ -9,18 +8,19 @@ use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::Rect;
 use ratatui_core::terminal::Terminal;
 use ratatui_crossterm::CrosstermBackend;
+use tribunal::event::counted;
 
 use super::terminal::TerminalGuard;
 use super::theme::{self, Look};
 use crate::panes::put::{self, Pane};
 use crate::stories::{Choice, StoryGroup, first_sentence};
 
-/// The rows of the description: an empty one, the heading, five lines, and another empty one.
+/// The height of the description area: a blank row, a heading, five lines of text and another blank row.
 const STORY_ROWS: i32 = 8;
-/// With fewer rows there is only the list.
+/// The minimum screen height at which the description is shown.
 const ROWS_FOR_STORY: i32 = 18;
 const LIST_ROWS_MIN: i32 = 6;
-/// The columns before a name.
+/// The left margin of the names, in columns.
 const MARGIN: i32 = 3;
 /// The minimum width of the names, in columns.
 const NAME: i32 = 18;
@@ -29,12 +29,12 @@ const NAME: i32 = 18;
 enum ListRow<'a> {
     Blank,
     Heading(&'a StoryGroup),
-    /// A story, with its index among all.
+    /// A scenario with its index across all groups.
     Story(usize, &'a Choice),
 }
 
-/// Lets the user choose a story; `start` is the index of the first selection. Returns the index, or `None` if the user quits. Errors:
-/// those of the terminal.
+/// Lets the user choose a scenario, starting with the scenario at index `start` selected. Returns the chosen index, or `None` if
+/// the user quits. Returns an error if terminal I/O fails.
 pub fn choose(title: &str, groups: &[StoryGroup], start: usize, look: Look) -> io::Result<Option<usize>> {
     let guard = TerminalGuard::enter(false)?;
     let mut terminal = Terminal::new(CrosstermBackend::new(stdout()))?;
@@ -58,7 +58,7 @@ pub fn choose(title: &str, groups: &[StoryGroup], start: usize, look: Look) -> i
         match pressed(key) {
             Some(Pressed::Move(by)) => chosen = moved(&found, chosen, by, room),
             Some(Pressed::Open) => {
-                // Among all stories, of which the filter may hide some.
+                // Look up the index in the unfiltered list, because the filter may hide some scenarios.
                 let name = stories(&found).nth(chosen).map(|choice| &choice.name);
                 if let Some(index) = name.and_then(|name| stories(groups).position(|choice| choice.name == *name)) {
                     break Some(index);
@@ -72,16 +72,16 @@ pub fn choose(title: &str, groups: &[StoryGroup], start: usize, look: Look) -> i
     Ok(answer)
 }
 
-/// The text that the names or descriptions of the listed stories have.
+/// A text filter on the names and descriptions of the scenarios.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
     text: String,
-    /// Whether letters belong to the text.
+    /// Whether typed characters are appended to the filter.
     is_typing: bool,
 }
 
 impl Filter {
-    /// Takes a key that belongs to the text, or begins or ends it. Returns whether it did.
+    /// Handles a key that starts, edits or clears the filter. Returns whether the key was consumed.
     fn take(&mut self, key: KeyEvent) -> bool {
         if key.kind != KeyEventKind::Press || key.modifiers.contains(KeyModifiers::CONTROL) {
             return false;
@@ -98,7 +98,7 @@ impl Filter {
         true
     }
 
-    /// The stories that have all words of the text, in their groups.
+    /// Returns the scenarios that contain every word of the filter, keeping them in their groups.
     fn groups(&self, groups: &[StoryGroup]) -> Vec<StoryGroup> {
         let words: Vec<String> = self.text.split_whitespace().map(str::to_lowercase).collect();
         let has_all = |choice: &&Choice| {
@@ -115,8 +115,8 @@ impl Filter {
 
     fn line(&self) -> String {
         match (self.is_typing, self.text.is_empty()) {
-            (true, _) => format!("find: {}█  ↑↓ choose · Enter open · Esc all stories", self.text),
-            (false, _) => "↑↓ choose · Tab next group · / find · Enter open · q quit".to_owned(),
+            (true, _) => format!("find: {}█  ↑↓ select · Enter open · Esc clear", self.text),
+            (false, _) => "↑↓ select · Tab next group · / find · Enter open · q quit".to_owned(),
         }
     }
 }
@@ -135,9 +135,10 @@ enum Move {
     PageDown,
     First,
     Last,
-    /// To the next group, after the last one to the first.
+    /// Moves to the next group, wrapping around after the last group.
     NextGroup,
-    /// To the start of this group, else to the previous group, before the first one to the last.
+    /// Moves to the start of the current group, or to the previous group if the selection is already there. The move wraps around
+    /// before the first group.
     PreviousGroup,
 }
 
@@ -161,7 +162,7 @@ fn pressed(key: KeyEvent) -> Option<Pressed> {
     }
 }
 
-/// The index of the selected story after a move. `room`: the rows of the list.
+/// Returns the index of the selected scenario after a move. `room` is the height of the list in rows.
 fn moved(groups: &[StoryGroup], chosen: usize, by: Move, room: i32) -> usize {
     let last = stories(groups).count().saturating_sub(1);
     let page = usize::try_from(room).unwrap_or(0).saturating_sub(2).max(1);
@@ -183,13 +184,13 @@ fn stories(groups: &[StoryGroup]) -> impl Iterator<Item = &Choice> {
     groups.iter().flat_map(|group| &group.choices)
 }
 
-/// The rows of the list: all but the title, the keys, and the description.
+/// Returns the height of the list, which excludes the title, the keys and the description.
 fn rows_of_list(height: i32) -> i32 {
     let story = if height < ROWS_FOR_STORY { 0 } else { STORY_ROWS };
     (height - 3 - story).max(0)
 }
 
-/// The lines of a title after its first stand above the list, if that keeps some rows.
+/// Returns the number of extra title lines shown above the list. The extra lines are omitted if they would make the list too short.
 fn rows_of_preface(title: &str, height: i32) -> i32 {
     let rows = i32::try_from(title.lines().count().saturating_sub(1)).unwrap_or(i32::MAX);
     if rows_of_list(height) - LIST_ROWS_MIN < rows { 0 } else { rows }
@@ -206,7 +207,7 @@ pub fn list(title: &str, groups: &[StoryGroup], chosen: usize, filter: &Filter, 
     for (y, line) in (0..=preface).zip(title.lines()) {
         pane.put(1, y, line, if line.starts_with(' ') { theme::text() } else { theme::strong() });
     }
-    pane.put_left_of(width - 1, 0, &format!(" {} stories", stories(groups).count()), theme::dim());
+    pane.put_left_of(width - 1, 0, &format!(" {}", counted(stories(groups).count(), "scenario")), theme::dim());
     let room = rows_of_list(height);
     draw_rows(&mut pane.part(0, 2 + preface, width, room - preface), groups, chosen);
     if let Some(choice) = stories(groups).nth(chosen).filter(|_| height >= ROWS_FOR_STORY) {
@@ -217,7 +218,7 @@ pub fn list(title: &str, groups: &[StoryGroup], chosen: usize, filter: &Filter, 
             MARGIN,
             2 + preface,
             width - MARGIN - 1,
-            &format!("no story has the text `{}`", filter.text),
+            &format!("no scenario matches `{}`", filter.text),
             theme::text(),
         );
     }
@@ -225,7 +226,7 @@ pub fn list(title: &str, groups: &[StoryGroup], chosen: usize, filter: &Filter, 
     buffer
 }
 
-/// Draws the rows around the selected story.
+/// Draws the rows around the selected scenario.
 fn draw_rows(pane: &mut Pane<'_>, groups: &[StoryGroup], chosen: usize) {
     let rows = rows(groups);
     let mut about = 0;
@@ -278,7 +279,7 @@ fn draw_story(pane: &mut Pane<'_>, choice: &Choice) {
     }
 }
 
-/// A line with a name at the left and a note at the right.
+/// Draws a horizontal rule with a name on the left and a note on the right.
 fn draw_heading(pane: &mut Pane<'_>, y: i32, name: &str, about: &str) {
     let width = pane.width();
     pane.put(0, y, &"─".repeat(usize::try_from(width).unwrap_or(0)), theme::faint());
@@ -330,7 +331,7 @@ mod tests {
         assert!(!press(&mut filter, KeyCode::Down) && !press(&mut filter, KeyCode::Enter), "arrows and Enter still choose");
         assert!(press(&mut filter, KeyCode::Char('x')));
         let empty = crate::export::text(&list("Tribunal", &filter.groups(&groups()), 0, &filter, Rect::new(0, 0, 70, 24)));
-        assert!(empty.contains("no story has the text `LOST storyx`"), "{empty}");
+        assert!(empty.contains("no scenario matches `LOST storyx`"), "{empty}");
         assert!(press(&mut filter, KeyCode::Esc) && names(&filter).len() == 5);
         assert!(!press(&mut filter, KeyCode::Esc), "then Esc leaves the list");
     }

@@ -1,4 +1,4 @@
-//! Clicks and taps: on the timeline and the names of the views, on events, records, partitions and servers, and on the keys in the footer.
+//! Handles clicks and taps on the timeline, view tabs, events, records, partitions, servers and footer keys.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::layout::{Position, Rect};
@@ -9,14 +9,14 @@ use super::{Model, ScreenMessage, ViewKind, update};
 use crate::panes;
 use crate::panes::targets::{ClickTarget, Targets};
 
-/// Does what a click at this place means. Returns false if it means nothing.
+/// Performs the action for a click at `position`. Returns `false` if nothing there is clickable.
 pub fn click(model: &mut Model, area: Rect, position: Position) -> bool {
     let Some(areas) = panes::areas(model, area) else { return false };
     let targets = Targets::default();
     panes::draw(model, area, &mut Buffer::empty(area), Some(&targets));
     match targets.at(position) {
         Some(target) => return apply(model, target),
-        // The questions of the guide leave the views usable.
+        // The views remain usable while the guide shows a question or an answer.
         None if !matches!(model.overlay, ScreenOverlay::None | ScreenOverlay::Question | ScreenOverlay::Answer) => return false,
         None => {}
     }
@@ -79,7 +79,7 @@ mod tests {
 
     const AREA: Rect = Rect { x: 0, y: 0, width: 120, height: 40 };
 
-    /// The run in which an acknowledged record is lost, at the crash of its leader.
+    /// Returns the model of the run that loses an acknowledged record, positioned at the leader's crash.
     fn lost_ack() -> Model {
         let scenario = Scenario::embedded("06-lost-ack").expect("it is embedded").expect("it is well formed");
         let outcome = tribunal::run(&scenario, scenario.seed);
@@ -89,13 +89,13 @@ mod tests {
         model
     }
 
-    /// The last step with such a fact.
+    /// Returns the step of the last event with the given name.
     fn last(model: &Model, fact: &str) -> tribunal::Step {
         let events = &model.recording.trace.events;
         events.iter().rev().find(|event| event.fact.name() == fact).expect("the run has one").step
     }
 
-    /// Clicks on the first place with these words.
+    /// Clicks the first occurrence of the given text on the screen.
     fn click_on(model: &mut Model, words: &str) -> bool {
         let text = snapshot(model, AREA.as_size(), Format::Text, Look::default());
         let find = |(y, line): (usize, &str)| line.find(words).map(|at| (line[..at].chars().count(), y));
@@ -114,7 +114,7 @@ mod tests {
         assert!(click_on(&mut model, "truncates its log to 1"));
         let truncated = last(&model, "LogTruncated");
         assert_eq!(model.cursor(), truncated);
-        assert!(click_on(&mut model, "Esc leave") && model.followed.is_none());
+        assert!(click_on(&mut model, "Esc stop following") && model.followed.is_none());
         assert!(click_on(&mut model, "1 Cluster") && model.shows == ViewKind::Cluster);
         assert!(click_on(&mut model, "b2 ───") && model.focus == Focus::Servers);
         assert!(click_on(&mut model, "orders-0  ") && model.focus == Focus::Partitions);

@@ -1,4 +1,5 @@
-//! Follows one record through the run: the steps of its life, and which record is meant at the cursor.
+//! Follows one record through a run. This module tracks the steps in the record's history and determines which record the cursor
+//! refers to.
 
 use tribunal::event::{ClientFact, Event, Fact, LogFact, ReplicaFact};
 use tribunal::ids::{Offset, Step, TopicPartition};
@@ -7,18 +8,18 @@ use tribunal::trace::life::{self, Moment, RecordId};
 use super::Model;
 use crate::panes::lanes;
 
-/// A record that the screen follows.
+/// The record that the user is following.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FollowedRecord {
     pub record: RecordId,
-    /// As the option `--follow` has it: `orders-0@4`.
+    /// The record's position in the format of `--follow`, such as `orders-0@4`.
     pub place: String,
-    /// In the order of the run; at least one.
+    /// The record's history in chronological order. The list is never empty.
     pub moments: Vec<Moment>,
 }
 
 impl FollowedRecord {
-    /// The index of the last moment at or before a step; the first if all are later.
+    /// Returns the index of the last history entry at or before `step`, or 0 if all entries are later.
     #[must_use]
     pub fn moment_at(&self, step: Step) -> usize {
         self.moments.partition_point(|moment| moment.step <= step).saturating_sub(1)
@@ -36,13 +37,13 @@ impl FollowedRecord {
 }
 
 impl Model {
-    /// Follows a record and shows its partition. The cursor stays, unless the record does not exist yet: then it moves to where the
+    /// Follows a record and selects its partition. If the record does not exist yet, the cursor moves to the step at which the
     /// record is sent.
     pub fn follow(&mut self, record: RecordId) {
         let events = self.recording.events();
         let moments = life::life(events, record, &self.recording.names);
         let Some(first) = moments.first().map(|moment| moment.step) else { return };
-        // The epoch is needed only where the offset was written twice.
+        // The epoch is needed only if the offset was written more than once.
         let is_only = life::at_offset(events, record.partition, record.offset).len() == 1;
         let epoch = if is_only { String::new() } else { format!("/{}", record.epoch) };
         let place = format!("{}@{}{epoch}", self.recording.names.partition(record.partition), record.offset);
@@ -54,7 +55,8 @@ impl Model {
         }
     }
 
-    /// The record that the event at the cursor is about; else the one that is lost or at risk in the selected partition, or its last one.
+    /// Returns the record that the event at the cursor refers to. If there is no such record, the method returns the lost or
+    /// at-risk record in the selected partition, or else the partition's last record.
     #[must_use]
     pub fn record_here(&self) -> Option<RecordId> {
         let events = self.recording.events();
@@ -62,17 +64,17 @@ impl Model {
         let here = past.last().and_then(|event| about(event, events));
         let newest = || {
             let partition = self.view.partition(self.shown()?.id?)?;
-            // The one that the view warns of, also while no leader is up.
+            // Prefer the record that the view warns about, even if no leader is running.
             let last = || partition.end().0.checked_sub(1).map(Offset).filter(|last| *last >= partition.start());
             Some((partition.partition, lanes::at_risk(partition).or_else(last)?))
         };
         let (partition, offset) = here.or_else(newest)?;
-        // The last one written by now: an earlier one at this offset was truncated.
+        // Use the latest record written so far, because any earlier record at this offset was truncated.
         let records = life::at_offset(past, partition, offset);
         records.last().copied().or_else(|| life::at_offset(events, partition, offset).first().copied())
     }
 
-    /// The neighbour of the followed record in its log, in the order of offsets.
+    /// Returns the record that is `by` offsets away from the followed record.
     #[must_use]
     pub fn next_record(&self, by: i64) -> Option<RecordId> {
         let record = self.followed.as_ref()?.record;
@@ -81,7 +83,8 @@ impl Model {
     }
 }
 
-/// The partition and the offset of the first record that an event is about. `None`: it is about none, or about metadata.
+/// Returns the partition and offset of the first record that an event refers to. Returns `None` if the event refers to no record or
+/// to the metadata log.
 fn about(event: &Event, events: &[Event]) -> Option<(TopicPartition, Offset)> {
     let (partition, offset) = match &event.fact {
         Fact::Log(LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. }) => {

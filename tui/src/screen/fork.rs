@@ -1,4 +1,5 @@
-//! Forks: the same run with another setting, or with one more fault from the cursor on, beside the run without the change.
+//! Forks of a run. A fork repeats the run with a different setting, or with an extra fault after the cursor, and is shown next to
+//! the original run.
 
 use std::sync::Arc;
 
@@ -16,17 +17,17 @@ use super::settings;
 use super::{Model, Recording, ViewKind};
 use crate::files::quoted;
 
-/// A run with what the user has changed, beside the original.
+/// A run with the user's changes, paired with the original run.
 #[derive(Clone, Debug)]
 pub struct Fork {
-    /// The run without all of the changes.
+    /// The run without any of the changes.
     pub original: Arc<Recording>,
     /// The first step at which the runs differ.
     pub difference: Step,
     pub comparison: RunComparison,
-    /// What each run is, in a few words: `p1 acks=1` and `p1 acks=all`.
+    /// A short label for each run, such as `p1 acks=1` and `p1 acks=all`.
     pub names: [String; 2],
-    /// Before the last change.
+    /// The state before the most recent change.
     undo: Undo,
 }
 
@@ -34,31 +35,32 @@ pub struct Fork {
 struct Undo {
     recording: Arc<Recording>,
     fork: Option<Arc<Fork>>,
-    /// `None`: the user has not seen that run yet.
+    /// The cursor position to restore, or `None` if the user has not viewed that run yet.
     cursor: Option<Step>,
 }
 
 impl Model {
-    /// Runs the scenario again with a change, and shows both runs from their first difference. Errors: why there is no other run. Nothing
-    /// has changed then.
+    /// Reruns the scenario with a change and shows both runs at their first difference. If no different run can be produced, the
+    /// method returns the reason as an error and leaves the model unchanged.
     pub fn fork(&mut self, change: &Change) -> Result<(), String> {
-        let scenario = self.recording.scenario.as_ref().ok_or("the scenario of this run is not known")?;
+        let scenario = self.recording.scenario.as_ref().ok_or("the scenario for this run is not available")?;
         let seed = self.recording.trace.run().map_or(scenario.seed, |run| run.seed);
-        // In the text, so that the saved scenario repeats the run without an option.
+        // Write the seed into the scenario text so that a saved scenario reproduces the run without options.
         let seeded = if seed == scenario.seed { Ok((**scenario).clone()) } else { scenario.with_seed(seed) };
         let forked = seeded.and_then(|scenario| change.argument.apply(&scenario)).map_err(|mistake| match mistake.help {
             Some(help) => format!("{} ({help})", mistake.message),
             None => mistake.message,
         })?;
         if let Some(key) = forked.no_effect.iter().find(|key| !scenario.no_effect.contains(key)) {
-            return Err(format!("Kafka has the key {key}, but nothing in this simulation depends on it"));
+            return Err(format!("{key} is a valid Kafka setting, but it has no effect in this simulation"));
         }
         let options = options(&change.argument);
         let events = u64::from(self.recording.last().0) + 1;
         let most = record::room();
         let too_long = |TooLong { most }| {
             let run = self.recording.command.replacen("tribunal watch", "tribunal run", 1);
-            format!("a second run of more than {most} events does not fit into the free memory: {run}{options} tells its result")
+            format!("there is not enough free memory for a second run of more than {most} events; to see its result, use \
+             {run}{options}")
         };
         if events > most {
             return Err(too_long(TooLong { most }));
@@ -77,7 +79,7 @@ impl Model {
         Ok(())
     }
 
-    /// Shows the run beside the original, which has fewer changes.
+    /// Shows this run next to `original`, which has fewer changes.
     #[must_use]
     pub fn compared_with(mut self, original: Arc<Recording>) -> Self {
         let undo = Undo { recording: Arc::clone(&original), fork: None, cursor: None };
@@ -85,7 +87,8 @@ impl Model {
         self
     }
 
-    /// Sets the fork, and moves to the first difference that a reader sees. Without one it stays where the runs part.
+    /// Sets the fork and moves to the first visible difference. If no difference is visible, the cursor stays at the step where the
+    /// runs diverge.
     fn compare(&mut self, original: Arc<Recording>, undo: Undo) {
         let difference = first_difference(after_start(original.events()), after_start(self.recording.events()));
         let difference = difference.map_or(self.recording.last(), |difference| difference.step);
@@ -99,7 +102,7 @@ impl Model {
         });
     }
 
-    /// Goes back to the run without the last change. Returns false if there is none.
+    /// Undoes the most recent change. Returns `false` if there is no change to undo.
     pub fn leave_fork(&mut self) -> bool {
         let Some(fork) = self.fork.take() else { return false };
         self.guide = GuideState::default();
@@ -115,7 +118,8 @@ impl Model {
         true
     }
 
-    /// Keeps the changed run alone. Returns false if it has more than other settings: its faults are not in the original's story.
+    /// Ends the comparison and keeps only the modified run. Returns `false` if the run has extra faults or pinned choices, because
+    /// the original guide does not cover them.
     pub(super) fn keep_settings(&mut self) -> bool {
         let Some(fork) = &self.fork else { return true };
         let parts = |recording: &Recording| recording.scenario.as_ref().map(|known| (known.faults.len(), known.pins.len()));
@@ -127,7 +131,7 @@ impl Model {
         true
     }
 
-    /// The views and the followed record belong to the recording before.
+    /// Resets the views and the followed record, which belong to the previous recording.
     pub(super) fn after_exchange(&mut self, step: Step) {
         (self.view, self.before) = (tribunal::trace::View::new(), tribunal::trace::View::new());
         (self.followed, self.is_playing, self.doom) = (None, false, None);
@@ -138,7 +142,7 @@ impl Model {
     }
 }
 
-/// A change as options of the command line, each after a space.
+/// Formats a change as command-line options, each preceded by a space.
 fn options(argument: &Argument) -> String {
     match argument {
         Argument::Fault(fault) => format!(" --fault {}", quoted(fault)),
@@ -147,35 +151,36 @@ fn options(argument: &Argument) -> String {
     }
 }
 
-/// Why a change has given the same run.
+/// Explains why a change produced an identical run.
 fn why_equal(scenario: Option<&Scenario>, summary: &RunSummary, argument: &Argument) -> String {
     if let Argument::Settings(settings) = argument {
         let all: Vec<String> = settings.iter().map(|(key, value)| format!("{key}={value}")).collect();
-        return format!("with {} every event of this run is the same", all.join(" and "));
+        return format!("the run is identical with {}", all.join(" and "));
     }
     let fault = summary.faults.iter().find(|fault| !fault.is_random && fault.effect.is_nothing());
     let pin = summary.unmet_pins.first().zip(scenario);
     match (fault, pin) {
         (Some(fault), _) => format!("this fault had no effect: {}", fault.text),
-        (None, Some((pin, scenario))) => format!("this choice was never made: {}", scenario.pin_text(pin)),
-        (None, None) => "it changes nothing in this run".to_owned(),
+        (None, Some((pin, scenario))) => format!("this random choice never occurred: {}", scenario.pin_text(pin)),
+        (None, None) => "the change has no effect on this run".to_owned(),
     }
 }
 
-/// The events after the first, which has the text of the scenario.
+/// Returns all events except the first, which contains the scenario text.
 fn after_start(events: &[Event]) -> &[Event] {
     events.get(1..).unwrap_or(&[])
 }
 
-/// What tells two runs from each other: the values of other settings in both, and the faults and choices that only the second has.
+/// Returns labels that distinguish two runs. The labels list each run's values for the changed settings, plus the faults and
+/// choices that only the second run has.
 fn names(original: &Recording, forked: &Recording) -> [String; 2] {
-    let as_it_was = || "as it was".to_owned();
+    let as_it_was = || "original".to_owned();
     let (Some(original), Some(forked)) = (&original.scenario, &forked.scenario) else { return [as_it_was(), String::new()] };
     let mut before = Vec::new();
     let mut after = Vec::new();
     let mut keys: Vec<&str> = Vec::new();
     for (key, _) in forked.settings.iter().skip(original.settings.len()).rev() {
-        // Of two values of one key the last counts.
+        // If a key is set twice, the last value wins.
         if keys.contains(&key.as_str()) {
             continue;
         }
@@ -184,7 +189,7 @@ fn names(original: &Recording, forked: &Recording) -> [String; 2] {
         let value = settings::value(forked, key).or_else(|| settings::given(forked, key));
         after.extend(value.map(|value| settings::short(key, &value)));
     }
-    // In the order in which they were tried.
+    // List the settings in the order in which the user tried them.
     before.reverse();
     after.reverse();
     after.extend(forked.faults.iter().skip(original.faults.len()).map(|fault| fault.text.clone()));

@@ -1,4 +1,4 @@
-//! Futures that hardly differ, and the way back to the run without the changes.
+//! Tests forks that barely differ from the original run, and undoing a fork.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ fn a_change_that_only_shifts_routine_is_no_difference_to_a_reader() {
     assert!(!fork.comparison.has_difference(), "{:?}", fork.comparison.rows.get(fork.comparison.first));
     assert_eq!(model.cursor(), fork.difference);
     let shown = text(&model);
-    assert!(shown.contains("Every step below is in both runs") && !shown.lines().any(|line| line.starts_with('≠')), "{shown}");
+    assert!(shown.contains("Every step below occurs in both runs") && !shown.lines().any(|line| line.starts_with('≠')), "{shown}");
     assert!(!model.command().contains("--at"), "{}", model.command());
 }
 
@@ -45,7 +45,7 @@ fn a_run_that_is_too_long_for_another_one_is_stopped_and_a_long_reason_is_shown_
     let stopped = record::record(scenario, 1, 100).map(|_| ());
     assert_eq!(stopped, Err(TooLong { most: 100 }));
     let reason =
-        "nothing changes: a second run of more than 100 events does not fit into the free memory: tribunal run tells its end";
+        "not applied: there is not enough free memory for a second run of more than 100 events; use tribunal run";
     model.notice = Some(reason.to_owned());
     assert!(text(&model).split_whitespace().collect::<Vec<_>>().join(" ").contains(reason), "{}", text(&model));
 }

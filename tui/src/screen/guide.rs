@@ -1,7 +1,7 @@
-//! The guided story on the screen: the moment that is shown, its question, and what became of the questions before.
+//! The state of a lesson's guide in the terminal UI: the current stop, its question and the results of earlier questions.
 //!
-//! While a question is open, the model has the recording only until the question, see [`Recording::until`]. So no view, mark or jump can
-//! tell what comes, and going forward ends there.
+//! While a question is open, the model holds the recording only up to that question (see [`Recording::until`]). As a result, no
+//! view, marker or jump can reveal later events, and stepping forward ends at the question.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,20 +13,20 @@ use super::message::ScreenMessage;
 use super::model::{Model, ScreenOverlay};
 use super::recording::Recording;
 
-/// The longest number that can be typed, in digits.
+/// The maximum number of digits in a typed answer.
 const DIGITS: usize = 12;
 
 #[derive(Clone, Debug, Default)]
 pub struct GuideState {
-    /// The moment that was shown last, by its index in the guide. `None`: the reader does not follow the guide.
+    /// The index of the most recently shown stop, or `None` if the user is not following the guide.
     pub index: Option<usize>,
-    /// What became of the questions, by the indexes of their moments.
+    /// The result of each question, keyed by the index of its stop.
     pub results: BTreeMap<usize, QuestionResult>,
-    /// The index of the marked choice.
+    /// The index of the selected choice.
     pub selected: usize,
-    /// A number as typed so far.
+    /// The digits typed so far.
     pub typed: String,
-    /// The whole recording, while the model has a part of it.
+    /// The full recording, which is kept here while the model holds a truncated recording.
     whole: Option<Arc<Recording>>,
 }
 
@@ -37,33 +37,33 @@ pub enum QuestionResult {
 }
 
 impl Model {
-    /// The moment of the guide at the cursor, if the reader follows the guide.
+    /// Returns the guide stop at the cursor if the user is following the guide.
     #[must_use]
     pub fn moment(&self) -> Option<&Moment> {
         let moment = self.recording.guide.moments.get(self.guide.index?)?;
         Some(moment).filter(|moment| moment.step == self.cursor())
     }
 
-    /// The question that has to be answered or skipped at the cursor.
+    /// Returns the question at the cursor if it has not been answered or skipped yet.
     #[must_use]
     pub fn open_question(&self) -> Option<&Question> {
         let is_open = self.guide.index.is_some_and(|index| !self.guide.results.contains_key(&index));
         self.moment().filter(|_| is_open)?.question.as_ref()
     }
 
-    /// Whether the run goes on after the last step of the recording.
+    /// Returns whether the run continues past the last step of the model's recording.
     #[must_use]
     pub fn is_future_hidden(&self) -> bool {
         self.guide.whole.is_some()
     }
 
-    /// The recording of the whole run: an answer names steps that the views may still hide.
+    /// Returns the recording of the whole run. An answer can refer to steps that the views still hide.
     #[must_use]
     pub fn whole_recording(&self) -> &Recording {
         self.guide.whole.as_ref().unwrap_or(&self.recording)
     }
 
-    /// `2 of 3`: the question at the moment that was shown last.
+    /// Returns the number of the question at the most recently shown stop, such as `2 of 3`.
     #[must_use]
     pub fn question_number(&self) -> String {
         let asks = |moment: &&Moment| moment.question.is_some();
@@ -73,9 +73,10 @@ impl Model {
     }
 
     pub(super) fn next_moment(&mut self) {
-        // The view of both futures would answer the questions. Under other settings the story has other answers, and is told alone.
+        // Showing both runs would reveal the answers. Different settings produce different answers, so the guide continues with
+        // only the modified run.
         if !self.keep_settings() {
-            self.notice = Some("the guided story belongs to the run without your faults: u goes back to it".to_owned());
+            self.notice = Some("the guide does not cover the faults that you added; press u to undo them".to_owned());
             return;
         }
         let index = self.guide.index.map_or(0, |index| index + 1);
@@ -83,7 +84,7 @@ impl Model {
         match open.filter(|open| *open < index) {
             Some(open) => {
                 self.show_moment(open);
-                self.notice = Some("first answer the question, or skip it with Esc".to_owned());
+                self.notice = Some("answer the question first, or press Esc to skip it".to_owned());
             }
             None if index < self.recording.guide.moments.len() => self.show_moment(index),
             None => self.notice = Some(self.farewell()),
@@ -92,18 +93,18 @@ impl Model {
 
     pub(super) fn previous_moment(&mut self) {
         let Some(index) = self.guide.index else {
-            self.notice = Some("n begins the guided story".to_owned());
+            self.notice = Some("press n to start the guide".to_owned());
             return;
         };
-        // From elsewhere, back to where the guide was left.
+        // If the cursor has moved away from the guide, return to the most recent stop.
         let index = if self.moment().is_some() { index.checked_sub(1) } else { Some(index) };
         match index {
             Some(index) => self.show_moment(index),
-            None => self.notice = Some("this is the first moment of the guide".to_owned()),
+            None => self.notice = Some("this is the first stop of the guide".to_owned()),
         }
     }
 
-    /// Shows a moment by its index, as if the reader had skipped all questions before it.
+    /// Shows the stop with the given index, as if the user had skipped all earlier questions.
     pub fn open_moment(&mut self, index: usize) {
         for earlier in 0..index {
             let asks = self.recording.guide.moments.get(earlier).is_some_and(|moment| moment.question.is_some());
@@ -117,16 +118,16 @@ impl Model {
 
     fn farewell(&self) -> String {
         if self.recording.guide.moments.is_empty() {
-            return "this run has no guided story".to_owned();
+            return "this run has no guide".to_owned();
         }
         let right =
             self.guide.results.values().filter(|result| matches!(result, QuestionResult::Answered(reply) if reply.is_right));
         let total = self.recording.guide.questions().count();
-        format!("this was the last moment of the guide: {} of {total} answers were right", right.count())
+        format!("end of the guide: {} of {total} answered correctly", right.count())
     }
 
     fn show_moment(&mut self, index: usize) {
-        // The life of a followed record would take the place of the guide.
+        // Stop following a record, because its history would replace the guide pane.
         (self.is_playing, self.followed) = (false, None);
         self.guide.index = Some(index);
         self.hide_the_future();
@@ -137,13 +138,14 @@ impl Model {
         self.overlay = if is_answered { ScreenOverlay::Answer } else { ScreenOverlay::None };
     }
 
-    /// The index of the first moment with a question that is neither answered nor skipped.
+    /// Returns the index of the first stop whose question has been neither answered nor skipped.
     fn first_open(&self) -> Option<usize> {
         let mut moments = self.recording.guide.moments.iter().enumerate();
         moments.find(|(index, moment)| moment.question.is_some() && !self.guide.results.contains_key(index)).map(|(index, _)| index)
     }
 
-    /// Gives the model the recording until the first open question; without one, or without a guide to follow, all of it.
+    /// Truncates the model's recording at the first open question. If no question is open or the user is not following the guide,
+    /// the full recording is restored.
     fn hide_the_future(&mut self) {
         let open = self.guide.index.and_then(|_| self.first_open());
         let horizon = open.and_then(|index| self.recording.guide.moments.get(index)).map(|moment| moment.step);
@@ -160,7 +162,8 @@ impl Model {
         }
     }
 
-    /// Keeps what the user has selected, by its name: an earlier recording has fewer partitions and groups.
+    /// Replaces the recording and preserves the user's selection by name, because a truncated recording may have fewer partitions
+    /// and groups.
     fn replace_recording(&mut self, recording: Arc<Recording>) {
         let partition = self.chosen.and_then(|index| self.recording.partitions.get(index)).map(|partition| partition.name.clone());
         let group = self.chosen_group.and_then(|index| self.recording.groups.get(index)).map(|group| Arc::clone(&group.group));
@@ -170,7 +173,7 @@ impl Model {
         self.after_exchange(self.cursor());
     }
 
-    /// Opens the question that the cursor has reached, and closes what belongs to a moment that it has left.
+    /// Opens a question when the cursor reaches it, and closes the question or answer when the cursor moves away.
     pub(super) fn settle_guide(&mut self) {
         if self.guide.index.is_none() {
             return;
@@ -187,7 +190,7 @@ impl Model {
         }
     }
 
-    /// Handles the keys of a question and of its answer, and Esc where no window is open.
+    /// Handles the keys for questions and answers, and handles Esc when no overlay is open.
     pub(super) fn update_guide(&mut self, message: &ScreenMessage) {
         match (message, &self.overlay) {
             (ScreenMessage::Up, ScreenOverlay::Question) => self.select_choice(-1),
@@ -202,7 +205,8 @@ impl Model {
         }
     }
 
-    /// A letter picks a choice, or after the answer one of the steps that decide it. A digit belongs to a number.
+    /// Handles a typed character. During a question, a letter picks a choice and a digit extends a numeric answer. After the
+    /// answer, a letter jumps to a supporting step.
     fn type_to_guide(&mut self, letter: char) {
         match self.overlay {
             ScreenOverlay::Question if letter.is_ascii_digit() => {
@@ -225,25 +229,25 @@ impl Model {
     fn visit(&mut self, step: Option<Step>) {
         match step {
             Some(step) if step > self.recording.last() => {
-                self.notice = Some(format!("{step} is after the next question: n goes there"));
+                self.notice = Some(format!("{step} is after the next question; press n to go to that question"));
             }
             Some(step) => {
                 self.overlay = ScreenOverlay::None;
                 self.move_to(step);
-                self.notice = Some("N goes back to the answer".to_owned());
+                self.notice = Some("press N to return to the answer".to_owned());
             }
             None => {}
         }
     }
 
-    /// Moves the mark to another choice.
+    /// Moves the selection to another choice.
     fn select_choice(&mut self, by: isize) {
         let count = self.open_question().map_or(0, |question| question.choices.len());
         self.guide.selected = self.guide.selected.saturating_add_signed(by).min(count.saturating_sub(1));
         self.guide.typed.clear();
     }
 
-    /// Takes the typed number, else the marked choice.
+    /// Submits the typed number if there is one, or the selected choice otherwise.
     fn accept_choice(&mut self) {
         let marked = self.open_question().and_then(|question| question.choices.get(self.guide.selected)).cloned();
         let typed = std::mem::take(&mut self.guide.typed);
@@ -263,22 +267,22 @@ impl Model {
             }
             None => {
                 let last = question.lettered().last().map_or('a', |(letter, _)| letter);
-                self.notice = Some(format!("`{reply}` is no answer: a to {last}, or ↑ ↓ and Enter"));
+                self.notice = Some(format!("`{reply}` is not a valid answer: press a letter from a to {last}, or use ↑ ↓ and Enter"));
             }
         }
     }
 
-    /// Skips the open question; without one, leaves the guide.
+    /// Skips the open question, or exits the guide if no question is open.
     fn skip_question(&mut self) {
         self.overlay = ScreenOverlay::None;
         match self.guide.index.filter(|_| self.open_question().is_some()) {
             Some(index) => {
                 self.guide.results.insert(index, QuestionResult::Skipped);
                 (self.guide.selected, self.guide.typed) = (0, String::new());
-                self.notice = Some("the question is skipped: n goes to the next moment".to_owned());
+                self.notice = Some("question skipped; press n for the next stop".to_owned());
             }
             None if self.guide.index.take().is_some() => {
-                self.notice = Some("you have left the guided story: n begins it again".to_owned());
+                self.notice = Some("you left the guide; press n to restart it".to_owned());
             }
             None => return,
         }

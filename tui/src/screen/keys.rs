@@ -1,8 +1,8 @@
-//! The table of keys. The screen, its footer and help, and a page of the book use it.
+//! The table of key bindings. The table drives key handling, the footer, the help overlay and a page of the book.
 //!
-//! It has keys of its own, because a terminal and a browser report theirs in different ways.
+//! This module defines its own key types, because terminals and browsers report keys differently.
 //!
-//! Invariant: no context has a key twice.
+//! Invariant: a key is bound at most once in each context.
 
 use std::sync::LazyLock;
 
@@ -11,50 +11,50 @@ use super::model::{ScreenOverlay, ViewKind};
 use super::offers::Offer;
 use crate::panes::shapes;
 
-/// Where a key has an effect.
+/// The context in which a key binding applies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyContext {
-    /// Without an overlay.
+    /// No overlay is open.
     Screen,
-    /// In the help.
+    /// The help is open.
     Help,
-    /// In the menu of kinds.
+    /// A menu is open.
     Menu,
-    /// At the prompt, where letters are text.
+    /// A prompt is open, so letters are text input.
     Prompt,
-    /// At a question of the guide, where letters are answers.
+    /// The guide shows a question, so letters select an answer.
     Question,
-    /// At its answer, where letters are steps.
+    /// The guide shows an answer, so letters jump to the supporting steps.
     Answer,
 }
 
 #[derive(Clone, Debug)]
 pub struct Binding {
     pub context: KeyContext,
-    /// Any of these keys.
+    /// The keys that trigger the action.
     pub keys: &'static [PressedKey],
-    /// The keys as text.
+    /// The display name of the keys.
     pub name: &'static str,
     pub action: fn() -> ScreenMessage,
-    /// For the help. Empty: the key before it tells of both.
+    /// The description in the help. An empty string means that the previous binding's description covers this key too.
     pub help: &'static str,
-    /// For the footer of a window. Empty: it does not have the key. The footer of the screen depends on the situation, see
-    /// [`offers`](super::offers).
+    /// The label in an overlay's footer, or an empty string if the footer omits this key. The main footer depends on the current
+    /// state (see [`offers`](super::offers)).
     pub footer: &'static str,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PressedKey {
     Char(char),
-    /// A key without a character.
+    /// A key that does not produce a character.
     Code(KeyCode),
-    /// The same with Shift.
+    /// A non-character key pressed with Shift.
     Shift(KeyCode),
-    /// A character with Control.
+    /// A character key pressed with Control.
     Control(char),
 }
 
-/// The keys without a character that have a meaning.
+/// The non-character keys that have bindings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeyCode {
     Left,
@@ -66,7 +66,7 @@ pub enum KeyCode {
     Enter,
     Esc,
     Tab,
-    /// Tab with Shift.
+    /// Shift+Tab.
     BackTab,
     Backspace,
 }
@@ -81,7 +81,7 @@ macro_rules! bindings {
 
 use PressedKey::{Char, Code, Control, Shift};
 
-/// Every key, in the order the help shows them.
+/// All key bindings, in the order in which the help lists them.
 pub static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
     let views = VIEW_KEYS.into_iter().zip(ViewKind::ALL).map(|((keys, name), view)| Binding {
         context: KeyContext::Screen,
@@ -95,32 +95,32 @@ pub static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
 });
 
 const BEFORE_VIEWS: &[Binding] = bindings! {
-    Screen [Code(KeyCode::Right), Char('l')] "→ l" BeatForward "next step that matters" "";
-    Screen [Code(KeyCode::Left), Char('h')] "← h" BeatBack "previous one" "";
+    Screen [Code(KeyCode::Right), Char('l')] "→ l" BeatForward "next key event" "";
+    Screen [Code(KeyCode::Left), Char('h')] "← h" BeatBack "previous key event" "";
     Screen [Shift(KeyCode::Right), Char('L')] "⇧→ L" EventForward "next event" "";
     Screen [Shift(KeyCode::Left), Char('H')] "⇧← H" EventBack "previous event" "";
-    Screen [Char(' ')] "Space" PlayOrPause "play, pause" "";
-    Screen [Char(']')] "]" KindForward "next found or of that kind" "";
-    Screen [Char('[')] "[" KindBack "previous one" "";
-    Screen [Char('e')] "e" ChooseKind "choose the kind" "";
-    Screen [Char('}')] "}" VerdictForward "next loss, violation, error" "";
-    Screen [Char('{')] "{" VerdictBack "previous one" "";
-    Screen [Char(':')] ":" AskPosition "go to a step, time, record" "";
+    Screen [Char(' ')] "Space" PlayOrPause "play or pause" "";
+    Screen [Char(']')] "]" KindForward "next match or chosen event type" "";
+    Screen [Char('[')] "[" KindBack "previous match or event type" "";
+    Screen [Char('e')] "e" ChooseKind "choose the event type for [ ]" "";
+    Screen [Char('}')] "}" VerdictForward "next loss, violation or error" "";
+    Screen [Char('{')] "{" VerdictBack "previous loss, violation, error" "";
+    Screen [Char(':')] ":" AskPosition "go to a step, time or record" "";
     Screen [Char('/')] "/" AskText "search events and records" "";
-    Screen [Char('w')] "w" Why "why: the chain of causes" "";
-    Screen [Char('r')] "r" Follow "follow a record, or stop" "";
-    Screen [Char('f')] "f" TryFault "try a setting or a fault" "";
-    Screen [Char('u')] "u" Undo "take that change back" "";
-    Screen [Char('m')] "m" Shrink "make the failing run small" "";
-    Screen [Char('d')] "d" Doom "when its failure was decided" "";
-    Screen [Char('S')] "S" Save "save it as a scenario" "";
-    Screen [Char('y')] "y" CopyCommand "copy the command on top" "";
-    Screen [Char('n')] "n" MomentForward "guided story: next; N: back" "";
+    Screen [Char('w')] "w" Why "show why this event happened" "";
+    Screen [Char('r')] "r" Follow "follow or unfollow a record" "";
+    Screen [Char('f')] "f" TryFault "rerun with a setting or fault" "";
+    Screen [Char('u')] "u" Undo "undo the last change" "";
+    Screen [Char('m')] "m" Shrink "shrink the failing run" "";
+    Screen [Char('d')] "d" Doom "find the point of no return" "";
+    Screen [Char('S')] "S" Save "save the changes as a scenario" "";
+    Screen [Char('y')] "y" CopyCommand "copy the command for this frame" "";
+    Screen [Char('n')] "n" MomentForward "next guide stop (N: previous)" "";
     Screen [Char('N')] "N" MomentBack "" "";
-    Screen [Code(KeyCode::Esc)] "Esc" Close "leave the guide, or a record" "";
+    Screen [Code(KeyCode::Esc)] "Esc" Close "exit the guide, or unfollow" "";
 };
 
-/// The keys of the views, in the order of their list.
+/// The number keys that select the views, in view order.
 const VIEW_KEYS: [(&[PressedKey], &str); 9] = [
     (&[Char('1')], "1"),
     (&[Char('2')], "2"),
@@ -134,58 +134,58 @@ const VIEW_KEYS: [(&[PressedKey], &str); 9] = [
 ];
 
 const AFTER_VIEWS: &[Binding] = bindings! {
-    Screen [Char('v')] "v" NextView "the next view" "";
+    Screen [Char('v')] "v" NextView "next view" "";
     Screen [Code(KeyCode::Tab)] "Tab" NextPane "next pane (⇧Tab: previous)" "";
     Screen [Code(KeyCode::BackTab)] "⇧Tab" PreviousPane "" "";
     Screen [Code(KeyCode::Down), Char('j')] "↓ j" SelectNext "select the next row" "";
     Screen [Code(KeyCode::Up), Char('k')] "↑ k" SelectPrevious "select the previous row" "";
-    Screen [Code(KeyCode::Enter)] "Enter" Open "open a line; go to the logs" "";
-    Screen [Char('z')] "z" Zoom "zoom; in 1, 3, 5: show all" "";
-    Screen [Char('<')] "<" ScrollLeft "earlier offsets" "";
-    Screen [Char('>')] ">" ScrollRight "later offsets" "";
-    Screen [Char('g'), Code(KeyCode::Home)] "g" Start "start" "";
-    Screen [Char('G'), Code(KeyCode::End)] "G" End "end" "";
+    Screen [Code(KeyCode::Enter)] "Enter" Open "expand a line or open the logs" "";
+    Screen [Char('z')] "z" Zoom "zoom, or toggle details" "";
+    Screen [Char('<')] "<" ScrollLeft "scroll to earlier offsets" "";
+    Screen [Char('>')] ">" ScrollRight "scroll to later offsets" "";
+    Screen [Char('g'), Code(KeyCode::Home)] "g" Start "go to the start of the run" "";
+    Screen [Char('G'), Code(KeyCode::End)] "G" End "go to the end of the run" "";
     Screen [Char('+'), Char('=')] "+" Faster "play faster" "";
     Screen [Char('-')] "-" Slower "play slower" "";
-    Screen [Char('?')] "?" Help "these keys, then the symbols" "";
+    Screen [Char('?')] "?" Help "show the keys, then the symbols" "";
     Screen [Char('q'), Control('c')] "q" Quit "quit" "";
     Help [Char('?'), Code(KeyCode::Tab)] "?" Help "next page" "next page";
-    Help [Code(KeyCode::Esc), Code(KeyCode::Enter), Char(' ')] "Esc" Close "close" "close";
+    Help [Code(KeyCode::Esc), Code(KeyCode::Enter), Char(' ')] "Esc" Close "close the help" "close";
     Help [Char('q'), Control('c')] "q" Quit "quit" "quit";
-    Menu [Code(KeyCode::Down), Char('j'), Char('e')] "↓ j" Down "next" "";
-    Menu [Code(KeyCode::Up), Char('k')] "↑ k" Up "previous" "choose";
-    Menu [Code(KeyCode::Tab), Code(KeyCode::Right), Code(KeyCode::Left)] "Tab" NextPane "faults of something else" "on what";
-    Menu [Code(KeyCode::Enter), Char(' ')] "Enter" Accept "accept" "accept";
-    Menu [Code(KeyCode::Esc)] "Esc" Close "close" "close";
+    Menu [Code(KeyCode::Down), Char('j'), Char('e')] "↓ j" Down "select the next entry" "";
+    Menu [Code(KeyCode::Up), Char('k')] "↑ k" Up "select the previous entry" "select";
+    Menu [Code(KeyCode::Tab), Code(KeyCode::Right), Code(KeyCode::Left)] "Tab" NextPane "list the faults for the next target" "next target";
+    Menu [Code(KeyCode::Enter), Char(' ')] "Enter" Accept "apply the selected entry" "apply";
+    Menu [Code(KeyCode::Esc)] "Esc" Close "close the menu" "close";
     Menu [Char('q'), Control('c')] "q" Quit "quit" "quit";
-    Prompt [Code(KeyCode::Enter)] "Enter" Accept "go there" "go";
+    Prompt [Code(KeyCode::Enter)] "Enter" Accept "submit the input" "go";
     Prompt [Code(KeyCode::Backspace)] "⌫" Erase "delete a character" "";
-    Prompt [Code(KeyCode::Tab)] "Tab" NextPane "complete the first key" "";
-    Prompt [Code(KeyCode::Esc)] "Esc" Close "close" "close";
+    Prompt [Code(KeyCode::Tab)] "Tab" NextPane "complete the setting name" "";
+    Prompt [Code(KeyCode::Esc)] "Esc" Close "close the prompt" "close";
     Prompt [Control('c')] "^c" Quit "quit" "";
-    Question [Code(KeyCode::Down)] "↓" Down "next choice" "";
-    Question [Code(KeyCode::Up)] "↑" Up "previous choice" "choose";
-    Question [Code(KeyCode::Enter)] "Enter" Accept "answer" "answer";
+    Question [Code(KeyCode::Down)] "↓" Down "select the next choice" "";
+    Question [Code(KeyCode::Up)] "↑" Up "select the previous choice" "select";
+    Question [Code(KeyCode::Enter)] "Enter" Accept "submit the answer" "answer";
     Question [Code(KeyCode::Backspace)] "⌫" Erase "delete a digit" "";
     Question [Code(KeyCode::Esc)] "Esc" Close "skip the question" "skip";
-    Question [Code(KeyCode::Left)] "←" BeatBack "previous beat" "look back";
-    Question [Code(KeyCode::Right)] "→" BeatForward "next beat" "";
+    Question [Code(KeyCode::Left)] "←" BeatBack "previous key event" "look back";
+    Question [Code(KeyCode::Right)] "→" BeatForward "next key event" "";
     Question [Code(KeyCode::Tab)] "Tab" NextPane "next pane or partition" "";
-    Question [Char('v')] "v" NextView "the next view" "view";
-    Question [Char('w')] "w" Why "why: the chain of causes" "";
-    Question [Char('n')] "n" MomentForward "next moment" "";
-    Question [Char('N')] "N" MomentBack "previous moment" "";
-    Question [Char('?')] "?" Help "the keys of the screen" "help";
+    Question [Char('v')] "v" NextView "next view" "view";
+    Question [Char('w')] "w" Why "show why this event happened" "";
+    Question [Char('n')] "n" MomentForward "next guide stop" "";
+    Question [Char('N')] "N" MomentBack "previous guide stop" "";
+    Question [Char('?')] "?" Help "show the keys" "help";
     Question [Char('q'), Control('c')] "q" Quit "quit" "quit";
-    Answer [Code(KeyCode::Right), Code(KeyCode::Enter), Char('l')] "→" BeatForward "go on" "go on";
-    Answer [Code(KeyCode::Left), Char('h')] "←" BeatBack "previous beat" "";
-    Answer [Char('n')] "n" MomentForward "next moment" "next moment";
-    Answer [Char('N')] "N" MomentBack "previous moment" "";
+    Answer [Code(KeyCode::Right), Code(KeyCode::Enter), Char('l')] "→" BeatForward "continue to the next key event" "continue";
+    Answer [Code(KeyCode::Left), Char('h')] "←" BeatBack "previous key event" "";
+    Answer [Char('n')] "n" MomentForward "next guide stop" "next stop";
+    Answer [Char('N')] "N" MomentBack "previous guide stop" "";
     Answer [Code(KeyCode::Tab)] "Tab" NextPane "next pane or partition" "";
-    Answer [Char('v')] "v" NextView "the next view" "view";
-    Answer [Char('w')] "w" Why "why: the chain of causes" "";
-    Answer [Code(KeyCode::Esc)] "Esc" Close "leave the guided story" "leave the guide";
-    Answer [Char('?')] "?" Help "the keys of the screen" "help";
+    Answer [Char('v')] "v" NextView "next view" "view";
+    Answer [Char('w')] "w" Why "show why this event happened" "";
+    Answer [Code(KeyCode::Esc)] "Esc" Close "exit the guide" "exit guide";
+    Answer [Char('?')] "?" Help "show the keys" "help";
     Answer [Char('q'), Control('c')] "q" Quit "quit" "quit";
 };
 
@@ -201,7 +201,7 @@ pub fn context(overlay: &ScreenOverlay) -> KeyContext {
     }
 }
 
-/// The message for a key. `None`: it has no effect here.
+/// Returns the message for a key, or `None` if the key has no effect in the current context.
 #[must_use]
 pub fn message(pressed: PressedKey, overlay: &ScreenOverlay) -> Option<ScreenMessage> {
     let context = context(overlay);
@@ -214,10 +214,11 @@ pub fn message(pressed: PressedKey, overlay: &ScreenOverlay) -> Option<ScreenMes
     }
 }
 
-/// Pairs of keys that share a word in the footer. The table has it at the second key, and the first key right before.
+/// Key pairs that share one footer label. In the binding table, the second key carries the label and directly follows the first
+/// key.
 const PAIRS: [(&str, &str); 2] = [("↑ k", "↑↓"), ("↑", "↑↓")];
 
-/// The keys of a window with their words.
+/// Returns the footer keys and labels for an overlay.
 #[must_use]
 pub fn footer(context: KeyContext) -> Vec<Offer> {
     let is_shown = |binding: &Binding| binding.context == context && !binding.footer.is_empty();
@@ -232,18 +233,59 @@ pub fn footer(context: KeyContext) -> Vec<Offer> {
     shown.map(offer).collect()
 }
 
-/// The keys and the symbols of all views in Markdown, for the book.
+/// The introduction of the book page.
+const BOOK_INTRODUCTION: &str = "\
+# Terminal UI keys and symbols
+
+`tribunal watch 06-lost-ack` opens a run in the terminal UI, and `tribunal open 06-lost-ack` opens the same UI in a browser.
+Press `?` to list the keys. Press `?` again to list the symbols in the current view.
+
+Every event in a run has a step number, and the *cursor* is the step that the screen shows. Most events are routine, such as
+heartbeats and empty fetches. The arrow keys skip routine events and stop at *key events*, such as a send, an election or a crash.
+";
+
+/// The key tables of the book page, each with a heading and an introduction.
+const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
+    (
+        KeyContext::Screen,
+        "Keys",
+        "Where a row lists two keys, either key works. In the Logs and Groups views, `z` changes the zoom level. In the Cluster, \
+         Messages and Story views, `z` shows or hides details. The *point of no return* is the step at which a failure became \
+         inevitable: almost every rerun from that step fails, even with different random choices.",
+    ),
+    (KeyContext::Menu, "Keys in a menu", "`f` opens the what-if menu of settings and faults, and `e` opens the menu of event types."),
+    (KeyContext::Prompt, "Keys at a prompt", "`:` and `/` open a prompt, as does the last setting in the what-if menu."),
+    (
+        KeyContext::Question,
+        "Keys at a question",
+        "A lesson's guide stops at important steps and asks you to predict what happens next. Later steps stay hidden until you \
+         answer or skip the question. To answer, press the letter of a choice, or type a number if the question accepts one.",
+    ),
+    (KeyContext::Answer, "Keys at an answer", "An answer lists the steps that support it. Press a step's letter to go to that step."),
+];
+
+/// Returns the book page that documents the keys and the symbols of all views, in Markdown.
 #[must_use]
 pub fn book_page() -> String {
-    let mut page = String::from("# The keys and symbols of the screen\n\n| key | what it does |\n|---|---|\n");
-    for binding in BINDINGS.iter().filter(|binding| binding.context == KeyContext::Screen && !binding.help.is_empty()) {
-        page.push_str(&format!("| `{}` | {} |\n", binding.name, binding.help));
-    }
-    for shows in ViewKind::ALL {
-        page.push_str(&format!("\n## {}\n\n| symbol | meaning |\n|---|---|\n", shapes::title(shows)));
-        for (symbol, meaning) in shapes::of(shows) {
-            page.push_str(&format!("| `{symbol}` | {meaning} |\n"));
+    let symbol_table = |title: &str, about: &str, symbols: &[(&str, &str)]| {
+        let rows: Vec<String> = symbols.iter().map(|(symbol, meaning)| format!("| `{symbol}` | {meaning} |\n")).collect();
+        format!("\n## {title}\n\n{about}\n\n| Symbol | Meaning |\n|---|---|\n{}", rows.concat())
+    };
+    let mut page = String::from(BOOK_INTRODUCTION);
+    for (context, title, about) in BOOK_KEYS {
+        page.push_str(&format!("\n## {title}\n\n{about}\n\n| Key | Action |\n|---|---|\n"));
+        for binding in BINDINGS.iter().filter(|binding| binding.context == context && !binding.help.is_empty()) {
+            page.push_str(&format!("| `{}` | {} |\n", binding.name, binding.help));
         }
+    }
+    let about = "The timeline appears below every view. In all symbol tables, semicolons separate the meanings of different symbols \
+                 in the same row.";
+    page.push_str(&symbol_table("Symbols in the timeline", about, shapes::TIME));
+    for shows in ViewKind::ALL {
+        let text = shows.view().text();
+        let (first, rest) = text.about.split_at(1);
+        let about = format!("The {} view shows {}{rest}.", text.name, first.to_lowercase());
+        page.push_str(&symbol_table(&shapes::title(shows), &about, text.symbols));
     }
     page
 }

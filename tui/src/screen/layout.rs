@@ -1,7 +1,7 @@
-//! The areas of the panes for every size of the screen.
+//! Computes the area of each pane for a given screen size.
 //!
 //! ```text
-//! 80x24                     from 30 rows: events        from 160 columns: beside
+//! 80x24                     30 rows or more             160 columns or more
 //! title                     title                       title
 //! logs                      logs                        logs            │ processes
 //!                           events                      events          │ checks
@@ -9,24 +9,28 @@
 //! timeline                  timeline                    timeline
 //! keys                      keys                        keys
 //! ```
+//!
+//! The `story` area holds the explanation pane.
 
 use ratatui_core::layout::Rect;
 
-/// The smallest screen, in columns and rows. A smaller one shows only a notice.
+/// The minimum screen size, in columns and rows. A smaller screen shows only a notice.
 pub const SIZE_MIN: (u16, u16) = (60, 16);
 
-/// The story pane gives rows to a view only down to these: its heading, what happened, why, and what comes next.
+/// The minimum height to which the explanation pane shrinks in favor of a view. These rows hold the heading, the event, its cause
+/// and the next event.
 const STORY_ROWS_KEPT: u16 = 5;
-/// Fewer rows would show a heading and a single event, so the view keeps them.
+/// The minimum height of the event list. Fewer rows would hold only a heading and one event, so the view keeps those rows instead.
 const EVENT_ROWS_MIN: u16 = 3;
-/// The line of keys at the bottom.
+/// The height of the footer.
 const KEY_ROWS: u16 = 1;
-/// The columns of the panes of processes and checks.
+/// The width of the process and check panes, in columns.
 const SIDE_COLUMNS: u16 = 56;
-/// From this width on the side panes leave the view more than 100 columns, which its records with their keys need.
+/// The minimum screen width for the side panes. At this width, the view still has the 100 columns that it needs to show records
+/// with their keys.
 const SIDE_FROM_COLUMNS: u16 = 160;
 
-/// The area of each pane. A pane without room has an empty one.
+/// The area of each pane. A pane that does not fit has an empty area.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Areas {
     pub title: Rect,
@@ -38,30 +42,32 @@ pub struct Areas {
     pub keys: Rect,
 }
 
-/// The rows that a view needs.
+/// The number of rows that a view needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BodyRows {
-    /// With these it shows everything.
+    /// The number of rows with which the view can show everything.
     pub rows: u16,
-    /// With fewer it hides something important. The story pane gives up rows for these, down to [`STORY_ROWS_KEPT`].
+    /// The number of rows below which the view must hide important information. The explanation pane shrinks to provide these rows,
+    /// down to [`STORY_ROWS_KEPT`].
     pub minimum: u16,
 }
 
-/// The areas for a size, with `title` rows for the title. `None`: it is too small. `wants` returns what the view needs, given the rows of
-/// its area.
+/// Returns the pane areas for a screen, or `None` if the screen is too small. `title` is the height of the title bar. `wants`
+/// receives the number of available rows and returns the number of rows that the view needs.
 #[must_use]
 pub fn areas(area: Rect, title: u16, wants: impl FnOnce(u16) -> BodyRows) -> Option<Areas> {
     if area.width < SIZE_MIN.0 || area.height < SIZE_MIN.1 {
         return None;
     }
-    // The view comes first: at every height it keeps eight rows, and at the usual 24 the thirteen that three replicas need.
+    // The view has priority. It gets at least 8 rows at any height, and on a standard 24-row terminal it gets the 13 rows that
+    // three replicas need.
     let mut story = match area.height {
         ..20 => 3,
         20..24 => 4,
         24..30 => 6,
         30.. => 8,
     };
-    // On the lowest screens the timeline gives up one row, for the same reason.
+    // On the shortest screens, the timeline also loses one row to the view.
     let timeline = if area.height < 18 { 2 } else { 3 };
     let side_width = if area.width >= SIDE_FROM_COLUMNS { SIDE_COLUMNS } else { 0 };
     let mut body = area.height - story - timeline - title - KEY_ROWS;

@@ -1,4 +1,5 @@
-//! The lines of the Story view: all beats in order, with set-up and routine folded into one line each until it is opened.
+//! The lines of the Story view, which lists all key events in order. Each stretch of setup or routine events is collapsed into one
+//! line until the user expands it.
 
 use tribunal::ids::Step;
 use tribunal::trace::fold::{Folded, Part};
@@ -13,7 +14,7 @@ pub enum StoryLine<'a> {
 }
 
 impl StoryLine<'_> {
-    /// The step that the line stands at.
+    /// Returns the step at which the line starts.
     #[must_use]
     pub fn step(self) -> Step {
         match self {
@@ -24,7 +25,7 @@ impl StoryLine<'_> {
 }
 
 impl Recording {
-    /// The last part that begins at or before a step; the first one before all of them.
+    /// Returns the index of the last part that starts at or before `step`, or 0 if all parts start later.
     fn part_at(&self, step: Step) -> usize {
         self.parts.partition_point(|part| first(part) <= step).saturating_sub(1)
     }
@@ -38,11 +39,11 @@ fn first(part: &Part) -> Step {
 }
 
 impl Model {
-    /// The line that a step belongs to. `None`: the run has no beats.
+    /// Returns the line that contains a step, or `None` if the run has no key events.
     #[must_use]
     pub fn line_at(&self, step: Step) -> Option<StoryLine<'_>> {
         match self.recording.parts.get(self.recording.part_at(step))? {
-            // While a question hides the future, the last step that is known may belong to no part.
+            // While a question hides later events, the last known step may not belong to any part.
             Part::Shown(beat) => {
                 Some(StoryLine::Beat(self.recording.beat_before(step.next()).map_or(*beat, |here| here.max(*beat))))
             }

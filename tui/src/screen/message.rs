@@ -1,4 +1,4 @@
-//! The messages that change the screen. They come from keys, from the clock, and from tests.
+//! The messages that update the model of the terminal UI. Messages come from keys, the clock and tests.
 
 use tribunal::time::Duration;
 
@@ -12,79 +12,79 @@ pub enum ScreenMessage {
     EventBack,
     Start,
     End,
-    /// To the next event of the selected kind.
+    /// Jumps to the next event of the selected kind.
     KindForward,
     KindBack,
-    /// To the next step at which a record is lost, a check is violated, or a client gets an error.
+    /// Jumps to the next step at which a record is lost, a check is violated or a client receives an error.
     VerdictForward,
     VerdictBack,
     PlayOrPause,
     Faster,
     Slower,
-    /// Real time has passed.
+    /// Reports that wall-clock time has passed.
     Passed(Duration),
     Show(ViewKind),
     NextView,
-    /// Selects the next pane, partition or group of the view.
+    /// Selects the next pane, partition or group in the view.
     NextPane,
     PreviousPane,
     SelectNext,
     SelectPrevious,
-    /// Opens what is selected in the view.
+    /// Opens the selection in the current view.
     Open,
     Zoom,
     ScrollLeft,
     ScrollRight,
     /// Follows the record at the cursor, or stops following.
     Follow,
-    /// Opens the menu of settings and faults to try.
+    /// Opens the what-if menu of settings and faults.
     TryFault,
-    /// Goes back to the run without the last change that was tried.
+    /// Undoes the most recent change to the run.
     Undo,
-    /// Writes the scenario with the changes that were tried to a file.
+    /// Saves the scenario with the user's changes to a file.
     Save,
-    /// Makes the failing run small.
+    /// Shrinks the failing run.
     Shrink,
-    /// Finds out when its failure was decided.
+    /// Finds the step at which the run's failure became inevitable.
     Doom,
-    /// Copies the command that shows this frame.
+    /// Copies the command that reproduces this frame.
     CopyCommand,
-    /// Switches between the event and its causes.
+    /// Toggles between the event's explanation and its chain of causes.
     Why,
-    /// To the next moment of the guide.
+    /// Moves to the next stop of the guide.
     MomentForward,
     MomentBack,
     Help,
-    /// Opens the menu of kinds.
+    /// Opens the menu of event kinds.
     ChooseKind,
     /// Opens the prompt for a step or a time.
     AskPosition,
-    /// Opens the prompt for a text to search.
+    /// Opens the search prompt.
     AskText,
     Up,
     Down,
     Typed(char),
     Erase,
-    /// Takes the selected entry or the typed text of an overlay.
+    /// Submits the selected entry or the typed text of an overlay.
     Accept,
     Close,
     Quit,
-    /// A letter without a meaning.
+    /// A character key that has no binding.
     Unknown(char),
 }
 
-#[allow(non_upper_case_globals, reason = "old paths keep working")]
+#[allow(non_upper_case_globals, reason = "the deprecated names must keep working")]
 impl ScreenMessage {
-    #[deprecated(note = "replaced by `Message::Show`")]
+    #[deprecated(note = "use `ScreenMessage::Show` instead")]
     pub const ShowCluster: Self = Self::Show(ViewKind::Cluster);
-    #[deprecated(note = "replaced by `Message::Show`")]
+    #[deprecated(note = "use `ScreenMessage::Show` instead")]
     pub const ShowLogs: Self = Self::Show(ViewKind::Logs);
-    #[deprecated(note = "replaced by `Message::Show`")]
+    #[deprecated(note = "use `ScreenMessage::Show` instead")]
     pub const ShowMessages: Self = Self::Show(ViewKind::Messages);
-    #[deprecated(note = "replaced by `Message::Show`")]
+    #[deprecated(note = "use `ScreenMessage::Show` instead")]
     pub const ShowGroups: Self = Self::Show(ViewKind::Groups);
-    #[deprecated(note = "replaced by `Message::Show`")]
+    #[deprecated(note = "use `ScreenMessage::Show` instead")]
     pub const ShowStory: Self = Self::Show(ViewKind::Story);
-    #[deprecated(note = "replaced by `Message::Show`")]
+    #[deprecated(note = "use `ScreenMessage::Show` instead")]
     pub const ShowFutures: Self = Self::Show(ViewKind::Futures);
 }

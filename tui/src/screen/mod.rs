@@ -1,12 +1,10 @@
-//! The full-screen view of a recorded run: Model, Message, update, and a frame as a pure function of the model and a size.
+//! The terminal UI for a recorded run. Messages update a model, and each frame is a pure function of the model and the screen size.
 //!
 //! ```text
 //! key ── keys::message ──▶ Message ── update ──▶ Model ── frame ──▶ Buffer ──▶ terminal · text · ANSI · SVG
 //! ```
 //!
-//! Invariant: the same recording, messages and size give the same buffer. Only [`terminal`] uses a terminal or a clock.
-//!
-//! Called by: `watch`, with and without `--snapshot`.
+//! Invariant: the same recording, messages and size always produce the same buffer. Only [`terminal`] uses a terminal or a clock.
 
 #[cfg(not(target_family = "wasm"))]
 pub mod chooser;
@@ -61,7 +59,7 @@ pub fn frame(model: &Model, area: Rect) -> Buffer {
     buffer
 }
 
-/// Prints a frame, the same as on a terminal of that size.
+/// Renders a frame to a string, exactly as it would appear on a terminal of the given size.
 #[must_use]
 pub fn snapshot(model: &Model, size: Size, format: Format, look: Look) -> String {
     let mut buffer = frame(model, Rect::from((Position::ORIGIN, size)));

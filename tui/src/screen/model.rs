@@ -1,7 +1,8 @@
-//! The state of the screen: the recording, the cursor, and the display options.
+//! The state of the terminal UI, which consists of the recording, the cursor and the display options.
 //!
-//! Invariant: `view` and `story` belong to `cursor`, `before` belongs to the beat before it. A view of a fault has the links that it cuts.
-//! There is another run beside this one (`other`) exactly while there is a `fork`, and it stands at the same time.
+//! Invariant: `view` and `story` describe the step at `cursor`, and `before` describes the previous key event. The view at a fault
+//! includes the links that the fault takes down. `other` holds a second run if and only if `fork` is set, and that run is
+//! positioned at the same time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,76 +28,77 @@ pub use crate::panes::ViewKind;
 #[derive(Clone, Debug)]
 pub struct Model {
     pub recording: Arc<Recording>,
-    /// The cluster at the cursor.
+    /// The state of the cluster at the cursor.
     pub view: View,
-    /// The cluster at the beat before the cursor, to mark changes.
+    /// The state of the cluster at the previous key event, which is used to highlight changes.
     pub before: View,
     pub story: Story,
     pub shows: ViewKind,
-    /// The list of the Cluster view in which `↑ ↓` select.
+    /// The list in the Cluster view that the `↑` and `↓` keys navigate.
     pub focus: Focus,
-    /// The index of the selected server, in the order of the Cluster view.
+    /// The index of the selected server in the Cluster view.
     pub server: usize,
-    /// The index of the partition that the user has selected. `None`: see [`Model::partition`].
+    /// The index of the partition that the user selected. If this is `None`, [`Model::partition`] chooses a default.
     pub chosen: Option<usize>,
-    /// The index of the group that the user has selected. `None`: see [`Model::group`].
+    /// The index of the group that the user selected. If this is `None`, [`Model::group`] chooses a default.
     pub chosen_group: Option<usize>,
-    /// The index of the selected partition of that group.
+    /// The index of the selected partition within the selected group.
     pub row: usize,
-    /// The folded lines of the Story view that are open, by their first step.
+    /// The expanded lines of the Story view, identified by their first step.
     pub unfolded: BTreeSet<Step>,
     pub unfolds_all: bool,
-    /// The zoom level of the ownership chart: 0 is the whole run, each further level a quarter of the one before.
+    /// The zoom level of the ownership chart. Level 0 shows the whole run, and each further level shows a quarter of the previous
+    /// span.
     pub span: u32,
-    /// The kind that `[` and `]` jump to, unless a text is searched.
+    /// The event kind that `[` and `]` jump to when no search is active.
     pub kind: Kind,
-    /// The text that `[` and `]` search.
+    /// The search text that `[` and `]` jump to.
     pub searched: Option<String>,
     pub zoom: Zoom,
     /// Whether the Cluster view shows epochs, metadata images and latencies.
     pub with_internals: bool,
     /// Whether the Messages view shows routine messages, such as heartbeats.
     pub with_routine: bool,
-    /// Where the user has scrolled the offsets. `None`: the window follows the cursor.
+    /// The user's scroll position in the log, or `None` if the visible offsets follow the cursor.
     pub hand: Option<ManualWindow>,
-    /// The record whose life the keys step through.
+    /// The record whose history the arrow keys step through.
     pub followed: Option<FollowedRecord>,
-    /// The changes that were tried, and the run without them.
+    /// The user's changes and the original run.
     pub fork: Option<Arc<Fork>>,
-    /// That run at the same time.
+    /// The original run, positioned at the same time as the modified run.
     pub other: Option<Box<Model>>,
-    /// The index of the row at the cursor in the comparison of both runs.
+    /// The index of the cursor's row in the comparison of the two runs.
     pub compared: usize,
-    /// The run that was made small, and where its cursor stood.
+    /// The run from before shrinking, with its cursor position.
     pub(super) larger: Option<(Arc<Recording>, Step)>,
-    /// How often the run fails with other luck, along its way.
+    /// The fraction of reruns with different random choices that still fail, at several points in the run.
     pub doom: Option<Arc<Doom>>,
-    /// What the terminal has to do for the user, since the model cannot.
+    /// A side effect that the terminal must perform on behalf of the model.
     pub effect: Option<ScreenEffect>,
-    /// The guided story.
+    /// The user's progress through the guide.
     pub guide: GuideState,
-    /// Whether the story pane shows the causes of the event.
+    /// Whether the explanation pane shows the causes of the event.
     pub shows_causes: bool,
     pub is_playing: bool,
-    /// The exponent of the speed: 0 is x1, 1 is x2, -1 is x1/2.
+    /// The playback speed as a power of two: 0 is x1, 1 is x2 and -1 is x1/2.
     pub speed: i8,
-    /// Real time since the last beat.
+    /// The wall-clock time since playback reached the last key event.
     pub waited: Duration,
     pub overlay: ScreenOverlay,
-    /// A message in the footer, until the next key.
+    /// A message that the footer shows until the next key press.
     pub notice: Option<String>,
     pub is_done: bool,
     cursor: Step,
-    /// Where the screen opened.
+    /// The step at which the terminal UI opened.
     pub(super) opening: Step,
 }
 
-/// A scrolled window of offsets. It does not move with the cursor.
+/// A range of offsets that the user has scrolled to. The range does not move with the cursor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ManualWindow {
-    /// The offset that the window showed before. `None`: the log end, which it continues to follow.
+    /// The offset that was visible before scrolling, or `None` if the range stays relative to the log end offset.
     pub around: Option<Offset>,
-    /// How far it was scrolled, in offsets.
+    /// The scroll distance, in offsets.
     pub by: i64,
 }
 
@@ -107,19 +109,19 @@ pub enum Focus {
     Partitions,
 }
 
-/// How large records are drawn.
+/// The size at which records are drawn.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Zoom {
-    /// With keys if all records fit, else two columns each.
+    /// Shows keys if all records fit, and uses two columns per record otherwise.
     #[default]
     Fitting,
-    /// With keys.
+    /// Always shows keys.
     Keys,
-    /// Two columns each.
+    /// Uses two columns per record.
     Compact,
-    /// One column each.
+    /// Uses one column per record.
     Dense,
-    /// The whole log: several records may share a column.
+    /// Fits the whole log on the screen, so several records may share a column.
     Whole,
 }
 
@@ -138,7 +140,7 @@ impl Zoom {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::Fitting => "fitting",
+            Self::Fitting => "auto",
             Self::Keys => "keys",
             Self::Compact => "compact",
             Self::Dense => "dense",
@@ -151,44 +153,44 @@ impl Zoom {
 pub enum ScreenEffect {
     /// Writes a scenario to a new file.
     Save { name: String, text: String },
-    /// Copies a text to the clipboard.
+    /// Copies text to the clipboard.
     Copy(String),
-    /// Makes the run small ([`Model::make_small`]), which takes seconds.
+    /// Shrinks the run ([`Model::make_small`]), which takes several seconds.
     Shrink,
-    /// Finds out when the failure was decided ([`Model::find_doom`]), which takes seconds.
+    /// Finds the step at which the failure became inevitable ([`Model::find_doom`]), which takes several seconds.
     Doom,
 }
 
-/// The text of a setting, and why it was refused.
+/// The input of the setting prompt, and the reason why it was rejected.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SettingPrompt {
     pub text: String,
     pub refused: Option<String>,
-    /// Keys that contain the text.
+    /// The setting keys that contain the input.
     pub keys: Vec<String>,
 }
 
-/// A window over the screen.
+/// A menu, prompt or other modal element shown on top of the view.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ScreenOverlay {
     #[default]
     None,
     Help,
-    /// The meaning of the view's symbols.
+    /// The help page that explains the view's symbols.
     Shapes,
-    /// The menu of kinds, with the index of the selected one.
+    /// The menu of event kinds, with the index of the selected kind.
     Kinds(usize),
-    /// The menu of settings and faults to try.
+    /// The what-if menu of settings and faults.
     WhatIf(Menu),
     /// The prompt for a setting to try.
     Setting(SettingPrompt),
-    /// The prompt for a step or a time, with its text.
+    /// The prompt for a step or a time, with its input.
     GoTo(String),
-    /// The prompt for a text to search.
+    /// The search prompt.
     Search(String),
-    /// An open question of the guide.
+    /// An open question in the guide.
     Question,
-    /// The answer to it.
+    /// The answer to a question in the guide.
     Answer,
 }
 
@@ -247,10 +249,10 @@ impl Model {
         self.view.at()
     }
 
-    /// The command that shows this frame.
+    /// Returns the command that reproduces this frame.
     #[must_use]
     pub fn command(&self) -> String {
-        // Two futures open at their first difference, which may be a step of the original.
+        // A comparison opens at the first difference by default, which may be a step in the original run.
         let is_opening = self.fork.as_ref().is_some_and(|fork| {
             if fork.comparison.has_difference() { fork.comparison.first == self.compared } else { fork.difference == self.cursor }
         });
@@ -267,9 +269,9 @@ impl Model {
         command
     }
 
-    /// Moves to where a reader begins. With a guide that is the last beat before the first record or fault, since what is earlier is
-    /// set-up. Without one it is the last beat before the first trouble, which may be thousands of beats into the run. Without any of
-    /// these the run stays at its start.
+    /// Moves the cursor to the opening position. If the run has a guide, that position is the last key event before the first
+    /// record or fault, because everything earlier is setup. Otherwise it is the last key event before the first problem, which may
+    /// be thousands of events into the run. If the run has no record, fault or problem, the cursor stays at the start.
     pub fn move_to_opening(&mut self) {
         let trouble = self.recording.troubles.first().filter(|_| self.recording.guide.moments.is_empty());
         let before_trouble = trouble.and_then(|trouble| self.recording.beat_before(*trouble));
@@ -279,7 +281,8 @@ impl Model {
         }
     }
 
-    /// Begins at the first record in a log instead, if the logs are still empty: a first frame shows something that happens.
+    /// Advances the opening position to the first appended record if the logs are still empty, so that the first frame shows some
+    /// activity.
     pub fn open_at_first_record(&mut self) {
         let is_record = |event: &&Event| matches!(event.fact, Fact::Log(LogFact::RecordsAppended { .. })) && event.is_beat();
         let events = self.recording.events();
@@ -290,19 +293,20 @@ impl Model {
         }
     }
 
-    /// The last step that may be shown.
+    /// Returns the last step that may be shown.
     #[must_use]
     pub fn horizon(&self) -> Step {
         self.recording.last()
     }
 
-    /// Whether the cursor is where a reader begins, and is told what the run is about.
+    /// Returns whether the cursor is at the start or at the opening position, where the run's introduction is shown.
     #[must_use]
     pub fn is_at_beginning(&self) -> bool {
         self.cursor == Step(0) || self.cursor == self.opening
     }
 
-    /// What the run is about, where a reader begins: its description, or without one its result.
+    /// Returns the introduction shown at the opening position. The introduction is the run's description, or its result if there is
+    /// no description.
     #[must_use]
     pub fn introduction(&self) -> Option<String> {
         let recording = &self.recording;
@@ -316,17 +320,17 @@ impl Model {
         is_before_trouble.then(|| format!("In this run: {}.", recording.result.lines().join("; ")))
     }
 
-    /// Moves the cursor, at most to the last step, and the other run to the same time.
+    /// Moves the cursor, stopping at the last step, and moves the other run to the same time.
     pub fn move_to(&mut self, step: Step) {
         self.set_cursor(step);
         self.follow_step(self.cursor);
     }
 
-    /// Moves the cursor of this run alone.
+    /// Moves the cursor of this run only.
     pub(super) fn set_cursor(&mut self, step: Step) {
         let recording = Arc::clone(&self.recording);
         let step = step.min(recording.last());
-        // Most of the time goes into views that are replayed from a checkpoint, so each one continues from the nearest known one.
+        // Replaying from a checkpoint is the main cost, so continue from the closest view that is already computed.
         let view_from = |known: [&View; 2], step: Step| {
             let from = known.into_iter().filter(|view| view.step().is_some_and(|at| at <= step)).max_by_key(|view| view.step());
             match from {
@@ -348,7 +352,7 @@ impl Model {
         self.cursor = step;
     }
 
-    /// Moves to a step (`412`, `#412`) or a time (`1.284s`, `1284ms`). Returns false if the text is neither.
+    /// Moves to a step (`412`, `#412`) or a time (`1.284s`, `1284ms`). Returns `false` if the text is neither.
     pub fn move_to_text(&mut self, text: &str) -> bool {
         match read_position(text) {
             Some(RunPosition::Step(step)) => self.move_to(step),
@@ -358,14 +362,15 @@ impl Model {
         true
     }
 
-    /// The index of the selected partition: the user's choice, else the one that a check violated at the cursor is about, else the
-    /// first that a producer writes to.
+    /// Returns the index of the selected partition. If the user has not chosen a partition, the default is the partition of a check
+    /// violated at the cursor, or else the first partition that a producer writes to.
     #[must_use]
     pub fn partition(&self) -> usize {
         self.chosen.or_else(|| self.verdict().map(|(index, _)| index)).unwrap_or(self.recording.first)
     }
 
-    /// The index of the selected group: the user's choice, else that of the event at the cursor.
+    /// Returns the index of the selected group. If the user has not chosen a group, the default is the group of the event at the
+    /// cursor.
     #[must_use]
     pub fn group(&self) -> usize {
         let of_event = || {
@@ -384,7 +389,7 @@ impl Model {
         self.recording.partitions.get(self.partition())
     }
 
-    /// The partition (by index) and the offset that a check violated at the cursor is about.
+    /// Returns the partition index and offset at which a check is violated at the cursor.
     fn verdict(&self) -> Option<(usize, Offset)> {
         self.recording.verdicts(self.cursor).find_map(|finding| {
             let (partition, offset) = finding.place?;
@@ -393,7 +398,7 @@ impl Model {
         })
     }
 
-    /// The offset that the window shows unless it is scrolled. `None`: the log end.
+    /// Returns the offset to keep visible when the user has not scrolled, or `None` to show the end of the log.
     #[must_use]
     pub fn around(&self) -> Option<Offset> {
         let followed = self.followed.as_ref().map(|followed| followed.record);
@@ -402,7 +407,7 @@ impl Model {
         followed.map(|record| record.offset).or_else(verdict)
     }
 
-    /// A partition at the cursor; empty before its first event.
+    /// Returns the state of a partition at the cursor. The state is empty before the partition's first event.
     #[must_use]
     pub fn partition_view(&self, shown: &RecordedPartition) -> PartitionView {
         let known = shown.id.and_then(|id| self.view.partition(id));

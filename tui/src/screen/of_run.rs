@@ -1,4 +1,4 @@
-//! The recording of a scenario's run, with the results of its checks.
+//! Builds the recording of a scenario's run, including the results of its checks.
 
 use std::sync::Arc;
 
@@ -14,7 +14,8 @@ use super::recording::{CheckFinding, Expected, Recording};
 use super::result::{Judgement, Remedies, RunResult};
 
 impl Recording {
-    /// `judgement`: that of the run; `None` for a trace from a file, whose events are then judged here.
+    /// Creates the recording of a run. Pass `None` as `judgement` for a trace loaded from a file, and the checks will be evaluated
+    /// from its events.
     #[must_use]
     pub fn of_run(trace: Trace, scenario: Scenario, judgement: Option<Judgement>) -> Self {
         let Judgement { checks, account, stored_again } = judgement.unwrap_or_else(|| {
@@ -40,7 +41,7 @@ impl Recording {
         Self { about: scenario.story.clone(), scenario: Some(Arc::new(scenario)), guide, remedies, ..recording }
     }
 
-    /// The recording as it was at a step: nothing in it tells what comes later. Only the timeline keeps its length.
+    /// Returns the recording truncated at `step`, with no information about later events. Only the timeline keeps its full length.
     #[must_use]
     pub fn until(&self, step: Step) -> Self {
         let until = self.events().partition_point(|event: &Event| event.step <= step);
@@ -51,10 +52,10 @@ impl Recording {
         };
         let findings = self.findings.iter().map(|finding| match finding.step {
             Some(found) if finding.is_violation && found <= step => finding.clone(),
-            // The result of any other check is one of the whole run.
+            // The result of any other check depends on the whole run, so hide it.
             _ => CheckFinding {
                 name: finding.name.clone(),
-                status: "not yet".to_owned(),
+                status: "pending".to_owned(),
                 is_violation: false,
                 step: None,
                 place: None,
@@ -63,7 +64,7 @@ impl Recording {
         });
         let expected = self.scenario.as_deref().map(expected).unwrap_or_default();
         let mut known = Self::new(trace, &expected, findings.collect());
-        // The cursor can stop at the last step, whatever it is.
+        // The cursor must be able to stop at the last step, even if that step is not a key event.
         if known.beats.last() != Some(&step) {
             known.beats.push(step);
         }
@@ -78,8 +79,8 @@ impl Recording {
     }
 }
 
-/// The settings that would have prevented the first violation that a setting can do something about. Those under which the scenario expects
-/// a good end come first: the others are derived from how the record was lost, and have not been tried.
+/// Returns the settings that would have prevented the first violation that a setting can fix. The scenario's own passing variants
+/// come first, because the other suggestions are derived from the cause of the loss and have not been tested.
 fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remedies {
     let violated = || checks.iter().filter(|check| check.status == Status::Violated);
     if violated().next().is_none() {
@@ -91,7 +92,7 @@ fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remed
     for rule in scenario.rules.iter().filter(|rule| rule.expect.violated.is_empty()) {
         let settings: Vec<String> = rule.set.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let known = derived.iter().position(|suggestion| suggestion.settings == settings).map(|index| derived.remove(index));
-        let words = format!("{}: a rule of this scenario", settings.join(" and "));
+        let words = format!("{}: a variant of this scenario", settings.join(" and "));
         all.push(known.unwrap_or(Suggestion { settings, words }));
     }
     let at = at.filter(|_| all.is_empty());
@@ -99,7 +100,7 @@ fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remed
     Remedies { all, at }
 }
 
-/// The partitions of the scenario, which the view also shows before they are created.
+/// Returns the scenario's partitions, which the view shows even before they are created.
 fn expected(scenario: &Scenario) -> Vec<Expected> {
     let mut all = Vec::new();
     for topic in &scenario.topics {

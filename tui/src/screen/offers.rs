@@ -1,32 +1,32 @@
-//! The keys that the situation offers: those in the footer of a terminal, and the buttons of the page.
+//! The keys that are offered in the current state. A terminal shows them in the footer, and the web page shows them as buttons.
 
 use super::Model;
 use super::keys::{self, BINDINGS, Binding, KeyContext};
 
-/// A key, or two opposite ones, with a word.
+/// A key, or a pair of opposite keys, with a label.
 #[derive(Clone, Debug)]
 pub struct Offer {
-    /// Both keys of a pair, the one that goes back first.
+    /// The key bindings. In a pair, the backward key comes first.
     pub bindings: Vec<&'static Binding>,
-    /// As the footer shows them: `←→`.
+    /// The keys as the footer displays them, such as `←→`.
     pub keys: &'static str,
     pub word: &'static str,
-    /// Where there is no room for all, those with the highest rank are left out.
+    /// The priority of the offer. If the footer is too narrow, the offers with the highest rank are dropped first.
     rank: u8,
 }
 
-/// What a reader can do on the screen: the names of the bindings in the table of keys, the keys as shown, a word, a rank, and when it is
-/// offered.
+/// An entry in the main footer. The fields are the binding names, the displayed keys, the label, the rank and the condition for
+/// offering the entry.
 type OfferRow = (&'static [&'static str], &'static str, &'static str, u8, fn(&Model) -> bool);
 
 const SCREEN: [OfferRow; 17] = [
     (&["← h", "→ l"], "←→", "step", 0, |_| true),
-    (&["}"], "}", "next trouble", 1, |model| model.trouble_ahead().is_some()),
+    (&["}"], "}", "next problem", 1, |model| model.trouble_ahead().is_some()),
     (&["u"], "u", "undo", 1, |model| model.fork.is_some()),
     (&["[", "]"], "[ ]", "other matches", 1, |model| model.searched.is_some()),
     (&["<", ">"], "< >", "other records", 1, |model| model.followed.is_some()),
-    (&["Esc"], "Esc", "leave the record", 1, |model| model.followed.is_some()),
-    (&["Esc"], "Esc", "leave the guide", 1, |model| model.followed.is_none() && model.guide.index.is_some()),
+    (&["Esc"], "Esc", "stop following", 1, |model| model.followed.is_some()),
+    (&["Esc"], "Esc", "exit guide", 1, |model| model.followed.is_none() && model.guide.index.is_some()),
     (&["n"], "n", "guide", 5, |model| !model.recording.guide.moments.is_empty() && model.fork.is_none()),
     (&["f"], "f", "what if", 3, |model| model.recording.scenario.is_some()),
     (&["w"], "w", "why", 4, |_| true),
@@ -39,12 +39,12 @@ const SCREEN: [OfferRow; 17] = [
     (&["q"], "q", "quit", 11, |_| true),
 ];
 
-/// The binding of a name in a context.
+/// Returns the binding with the given name in a context.
 fn binding(context: KeyContext, name: &str) -> Option<&'static Binding> {
     BINDINGS.iter().find(|binding| binding.context == context && binding.name == name)
 }
 
-/// All keys that are offered now.
+/// Returns all keys that are currently offered.
 #[must_use]
 pub fn offers(model: &Model) -> Vec<Offer> {
     let context = keys::context(&model.overlay);
@@ -60,18 +60,18 @@ pub fn offers(model: &Model) -> Vec<Offer> {
 }
 
 impl Offer {
-    /// The offer of a window, where all keys are equally important and the last ones are left out.
+    /// Creates an offer for an overlay. All overlay keys have the same rank, so the last keys are dropped first.
     pub(super) fn of_window(bindings: Vec<&'static Binding>, keys: &'static str, word: &'static str) -> Self {
         Self { bindings, keys, word, rank: 0 }
     }
 
-    /// Its columns in the footer, with the space after it.
+    /// Returns the offer's width in the footer, including the trailing spaces.
     fn columns(&self) -> usize {
         self.keys.chars().count() + 1 + self.word.chars().count() + 2
     }
 }
 
-/// Leaves out the least important offers until the others fit into a footer of so many columns.
+/// Drops the least important offers until the rest fit in a footer that is `columns` wide.
 #[must_use]
 pub fn fitting(mut offers: Vec<Offer>, columns: usize) -> Vec<Offer> {
     while offers.iter().map(Offer::columns).sum::<usize>() > columns + 2
@@ -105,15 +105,15 @@ mod tests {
         let recording = Recording::of_run(outcome.trace.expect("it was kept"), scenario, None);
         let mut model = Model::new(Arc::new(recording));
         let words = |model: &Model| fitting(offers(model), 78).iter().map(|offer| offer.word).collect::<Vec<_>>();
-        assert!(words(&model).contains(&"next trouble") && !words(&model).contains(&"undo"), "{:?}", words(&model));
+        assert!(words(&model).contains(&"next problem") && !words(&model).contains(&"undo"), "{:?}", words(&model));
         update(&mut model, ScreenMessage::TryFault);
         update(&mut model, ScreenMessage::Accept);
         assert!(words(&model).contains(&"undo") && words(&model).contains(&"help"), "{:?}", words(&model));
         update(&mut model, ScreenMessage::Undo);
         update(&mut model, ScreenMessage::End);
-        assert!(!words(&model).contains(&"next trouble"), "{:?}", words(&model));
+        assert!(!words(&model).contains(&"next problem"), "{:?}", words(&model));
         update(&mut model, ScreenMessage::MomentForward);
-        assert!(words(&model).contains(&"leave the guide"), "{:?}", words(&model));
+        assert!(words(&model).contains(&"exit guide"), "{:?}", words(&model));
         for columns in 0..120 {
             let shown = fitting(offers(&model), columns);
             assert!(shown.iter().map(Offer::columns).sum::<usize>() <= columns + 2);

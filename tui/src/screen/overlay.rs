@@ -1,4 +1,4 @@
-//! The messages of windows over the screen: the help, the menus, and the prompts.
+//! Handles the messages for overlays, which are the help, the menus and the prompts.
 
 use tribunal::trace::find::Kind;
 use tribunal::trace::life::{self, RecordError};
@@ -10,12 +10,12 @@ use super::model::{Model, ScreenOverlay, SettingPrompt};
 use super::settings;
 use super::what_if::MenuEntry;
 
-/// The longest text at a prompt, in characters.
+/// The maximum length of a prompt's input, in characters.
 const PROMPT_CHARS: usize = 60;
-/// The longest setting: a list of topics and a long name have to fit.
+/// The maximum length of a setting, in characters. A long key with a list of topics must fit.
 const SETTING_CHARS: usize = 300;
 
-/// Handles a message that opens, changes or closes a window. Others do nothing.
+/// Handles a message that opens, changes or closes an overlay. Other messages are ignored.
 pub(super) fn update(model: &mut Model, message: &ScreenMessage) {
     match message {
         ScreenMessage::Help => {
@@ -67,7 +67,7 @@ fn typed(model: &mut Model, letter: char) {
     });
 }
 
-/// Changes the text of the open prompt.
+/// Edits the input of the open prompt.
 fn change_text(model: &mut Model, change: impl FnOnce(&mut String)) {
     match &mut model.overlay {
         ScreenOverlay::GoTo(text) | ScreenOverlay::Search(text) => change(text),
@@ -81,7 +81,7 @@ fn change_text(model: &mut Model, change: impl FnOnce(&mut String)) {
     }
 }
 
-/// Completes the key of a setting to the first one that is listed.
+/// Completes the input to the first matching setting key.
 fn complete(model: &mut Model) {
     if let ScreenOverlay::Setting(prompt) = &model.overlay
         && let Some(key) = prompt.keys.first().cloned()
@@ -99,7 +99,7 @@ fn accept(model: &mut Model) {
         ScreenOverlay::WhatIf(menu) => match menu.entry() {
             Some(MenuEntry::Setting(change) | MenuEntry::Fault(change)) => {
                 if let Err(why) = try_out(model, change) {
-                    model.notice = Some(format!("nothing changes: {why}"));
+                    model.notice = Some(format!("not applied: {why}"));
                 }
             }
             Some(MenuEntry::AnySetting) => {
@@ -110,13 +110,13 @@ fn accept(model: &mut Model) {
         },
         ScreenOverlay::Setting(prompt) => {
             let Some((key, value)) = prompt.text.split_once('=') else {
-                let refused = Some("write KEY=VALUE, such as min.insync.replicas=2".to_owned());
+                let refused = Some("expected KEY=VALUE, such as min.insync.replicas=2".to_owned());
                 model.overlay = ScreenOverlay::Setting(SettingPrompt { refused, ..prompt });
                 return;
             };
             let settings = vec![(key.trim().to_owned(), value.trim().to_owned())];
             let change = Change { text: prompt.text.clone(), argument: Argument::Settings(settings) };
-            // The text stays, to be corrected.
+            // Keep the input so that the user can correct it.
             if let Err(why) = try_out(model, &change) {
                 model.overlay = ScreenOverlay::Setting(SettingPrompt { refused: Some(why), ..prompt });
             }
@@ -131,17 +131,17 @@ fn accept(model: &mut Model) {
     }
 }
 
-/// Shows the run with a change beside the original. Errors: why there is no other run.
+/// Shows the run with a change next to the original run. Returns the reason as an error if no different run can be produced.
 fn try_out(model: &mut Model, change: &Change) -> Result<(), String> {
     let is_second = model.fork.is_some();
     model.fork(change)?;
     let has_difference = model.fork.as_ref().is_some_and(|fork| fork.comparison.has_difference());
     let what = match (has_difference, is_second) {
-        (true, false) => "the runs differ",
-        (true, true) => "with all changes it differs",
-        (false, _) => "only routine differs",
+        (true, false) => "the runs diverge",
+        (true, true) => "with all changes, the runs diverge",
+        (false, _) => "only routine events differ, starting",
     };
-    model.notice = Some(format!("{what} from {} on: u undoes, S saves a scenario", model.teller().now()));
+    model.notice = Some(format!("{what} at {} (u to undo, S to save)", model.teller().now()));
     Ok(())
 }
 
@@ -152,9 +152,9 @@ fn go_to(model: &mut Model, text: &str) {
     }
     match life::find(model.recording.events(), &model.recording.names, text.trim()) {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
-        Err(RecordError::Missing) => model.notice = Some(format!("this run has no record `{text}`")),
+        Err(RecordError::Missing) => model.notice = Some(format!("this run has no record that matches `{text}`")),
         Err(RecordError::Form) => {
-            model.notice = Some(format!("`{text}` is no step (412), time (1.284s) or record (orders-0@1, key=E): / searches text"));
+            model.notice = Some(format!("`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=E); press / to search for text"));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A place in a run as people write it: a step or a time.
+//! Parses a position in a run, which users write as a step or a time.
 
 use tribunal::event::Event;
 use tribunal::ids::Step;
@@ -11,7 +11,7 @@ pub enum RunPosition {
     Time(Instant),
 }
 
-/// Reads `412`, `#412`, `1.284s`, `1284ms`, `1284000us`; `None`: it is none of these.
+/// Parses a position such as `412`, `#412`, `1.284s`, `1284ms` or `1284000us`. Returns `None` if the text is not a step or a time.
 #[must_use]
 pub fn read_position(text: &str) -> Option<RunPosition> {
     let text = text.trim();
@@ -38,16 +38,17 @@ pub fn read_position(text: &str) -> Option<RunPosition> {
     Some(RunPosition::Time(Instant(us)))
 }
 
-/// The step that a text names: a step by number, or the last event of a time for which `is_wanted` holds. Errors: why there is none.
+/// Resolves a position to a step. A time resolves to the last event up to that time that satisfies `is_wanted`. Returns an error
+/// message if the text is invalid or the step does not exist.
 pub fn find_step(trace: &Trace, text: &str, is_wanted: fn(&Event) -> bool) -> Result<Step, String> {
-    let last = trace.last().ok_or("the trace holds no events")?;
+    let last = trace.last().ok_or("the trace contains no events")?;
     let time = match read_position(text) {
         Some(RunPosition::Step(step)) if step <= last => return Ok(step),
-        Some(RunPosition::Step(step)) => return Err(format!("there is no step {}: the last one is {}", step.0, last.0)),
+        Some(RunPosition::Step(step)) => return Err(format!("there is no step {}: the last step is {}", step.0, last.0)),
         Some(RunPosition::Time(time)) => time,
-        None => return Err(format!("`{text}` is not a step or a time: write 412 or 1.284s")),
+        None => return Err(format!("`{text}` is not a step or a time: expected a value such as 412 or 1.284s")),
     };
-    // Times are printed in whole milliseconds, so a printed time means the end of its millisecond.
+    // Times are printed in whole milliseconds, so a printed time covers every event up to the end of that millisecond.
     let end = Instant(time.0 / 1_000 * 1_000).plus(Duration::from_millis(1));
     let found = trace.events.iter().rev().find(|event| event.at < end && is_wanted(event));
     Ok(found.map_or(Step(0), |event| event.step))

@@ -1,9 +1,10 @@
-//! What takes more than a frame: making a failing run small, and finding out when its failure was decided. The model asks for it by an
-//! effect, since only a terminal can show progress and take a key meanwhile.
+//! Long-running analyses of a failing run: shrinking the run, and finding when its failure became inevitable. The model requests
+//! these analyses through an effect, because only the terminal can show progress and read keys while they run.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use tribunal::event::counted;
 use tribunal::trial::doom::doom_until;
 use tribunal::trial::shrink::{Goal, shrink};
 
@@ -13,22 +14,22 @@ use super::record::{self, TooLong};
 use super::recording::CheckFinding;
 use crate::files::quoted;
 
-/// The futures of each moment.
+/// The number of reruns from each sampled point in time.
 const FUTURES: u64 = 20;
 
-/// Hears how far it is, and may end it.
+/// A callback that receives progress messages and can cancel the analysis.
 pub type Progress<'a> = &'a mut dyn FnMut(String) -> ControlFlow<()>;
 
 impl Model {
-    /// Asks for it, if there is a failure to be proven.
+    /// Requests an analysis if the run has a failure, and otherwise shows the reason why the analysis is unavailable.
     pub(super) fn prove(&mut self, effect: ScreenEffect) {
         self.is_playing = false;
         let reason = if self.is_future_hidden() {
-            Some("first answer the question of the guide, or skip it with Esc")
+            Some("answer the guide's question first, or press Esc to skip it")
         } else if self.recording.scenario.is_none() {
-            Some("the scenario of this run is not known, so it cannot run again")
+            Some("this run cannot be repeated because its scenario is not available")
         } else if self.failing().is_none() {
-            Some("no check is violated in this run")
+            Some("this run does not violate any check")
         } else {
             None
         };
@@ -38,7 +39,7 @@ impl Model {
         }
     }
 
-    /// The check that is violated at the cursor or was before; else the first one of the run.
+    /// Returns the check that was violated at or before the cursor, or else the run's first violated check.
     fn failing(&self) -> Option<&CheckFinding> {
         let earlier = self.recording.violation_by(self.cursor());
         earlier.or_else(|| self.recording.findings.iter().find(|finding| finding.is_violation))
@@ -49,16 +50,18 @@ impl Model {
         self.recording.trace.run().map_or(known, |run| run.seed)
     }
 
-    /// Shows the smallest run that fails like this one. Returns what has become of it.
+    /// Shrinks the run and shows the smallest run that violates the same check. Returns a message that describes the result.
     pub fn make_small(&mut self, progress: Progress<'_>) -> String {
         let (Some(scenario), Some(check)) = (self.recording.scenario.clone(), self.failing().map(|finding| finding.name.clone()))
         else {
-            return "there is nothing to make small".to_owned();
+            return "there is no failure to shrink".to_owned();
         };
         let small = shrink(&scenario, self.seed(), &Goal::Violated(check.clone()), &mut |size| {
             progress(format!(
-                "making it small: {} events, {} faults, {} clients (any key: enough)",
-                size.events, size.faults, size.clients
+                "shrinking: {}, {}, {} (press any key to stop)",
+                counted(size.events, "event"),
+                counted(size.faults, "fault"),
+                counted(size.clients, "client")
             ))
         });
         let small = match small {
@@ -81,10 +84,10 @@ impl Model {
         self.larger.get_or_insert((large, cursor));
         self.after_exchange(tribunal::Step(0));
         self.move_to_opening();
-        format!("{} events, not {before} (S saves it, u goes back)", size.events)
+        format!("shrunk from {before} to {} events (S to save, u to undo)", size.events)
     }
 
-    /// Goes back to the run that was made small. Returns false if there is none.
+    /// Restores the run from before shrinking. Returns `false` if the run has not been shrunk.
     pub(super) fn leave_small(&mut self) -> bool {
         let Some((recording, cursor)) = self.larger.take() else { return false };
         self.recording = recording;
@@ -96,23 +99,24 @@ impl Model {
         self.larger.is_some()
     }
 
-    /// Finds out how often the run fails with other luck, from moments along its way. Returns when it was decided.
+    /// Measures how often the run still fails with different random choices, starting from several points in time. Returns a
+    /// message that says when the failure became inevitable.
     pub fn find_doom(&mut self, progress: Progress<'_>) -> String {
         let (Some(scenario), Some(check)) = (self.recording.scenario.clone(), self.failing().map(|finding| finding.name.clone()))
         else {
-            return "there is no failure".to_owned();
+            return "there is no failure to analyze".to_owned();
         };
         let found = doom_until(&scenario, self.seed(), &check, FUTURES, &mut |moments| {
             let at = moments.last().map(|moment| moment.at.to_string()).unwrap_or_default();
-            progress(format!("{FUTURES} other futures from each moment, now from {at} on (any key: enough)"))
+            progress(format!("trying {FUTURES} reruns from each point in time, now from {at} (press any key to stop)"))
         });
-        let Some(doom) = found else { return "not finished: there is no line without all moments".to_owned() };
+        let Some(doom) = found else { return "canceled: the chart needs the reruns from every point in time".to_owned() };
         let words = match doom.decided {
             Some((_, step)) => {
                 self.move_to(step);
-                format!("{check} was decided here, at step {}: before it could still end well", step.0)
+                format!("the violation of {check} became inevitable here, at step {}", step.0)
             }
-            None => format!("{check} was never open: the scenario decides it, and not luck"),
+            None => format!("the violation of {check} was inevitable from the start, regardless of random choices"),
         };
         self.doom = Some(Arc::new(doom));
         words
@@ -134,7 +138,8 @@ mod tests {
         Model::new(Arc::new(recording.shown_by("tribunal watch test.toml".to_owned())))
     }
 
-    /// A leader with acks=1 dies with what only it had, among much that does not matter.
+    /// A scenario in which the leader fails while it has the only replica of records written with acks=1. The scenario also
+    /// contains many irrelevant details.
     const LOSS: &str = r#"
         name = "loss"
         duration = "6s"
@@ -184,7 +189,7 @@ mod tests {
         assert_eq!(doom.moments.last().map(|moment| moment.failing), Some(doom.futures), "{words}");
         let text = snapshot(&model, Size::new(100, 30), Format::Text, Look::default());
         let rows: Vec<&str> = text.lines().collect();
-        let row = rows.iter().rposition(|row| row.contains("fails with other luck, of 20")).expect("the line is there");
+        let row = rows.iter().rposition(|row| row.contains("failure rate in 20 reruns")).expect("the line is there");
         assert!(rows.get(row - 1).is_some_and(|above| above.contains('▲')), "{rows:#?}");
     }
 
@@ -192,6 +197,6 @@ mod tests {
     fn a_run_without_a_failure_says_so() {
         let mut model = model("name = \"calm\"\nduration = \"1s\"\ncluster = { brokers = 1 }");
         update(&mut model, ScreenMessage::Shrink);
-        assert_eq!((model.effect.take(), model.notice.as_deref()), (None, Some("no check is violated in this run")));
+        assert_eq!((model.effect.take(), model.notice.as_deref()), (None, Some("this run does not violate any check")));
     }
 }

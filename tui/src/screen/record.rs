@@ -1,4 +1,4 @@
-//! Runs a scenario and keeps its events, as long as there is room for them.
+//! Runs a scenario and records its events, as long as they fit in memory.
 
 use tribunal::Scenario;
 use tribunal::check::Checks;
@@ -8,31 +8,31 @@ use tribunal::trace::Recorder;
 
 use super::Recording;
 
-/// The memory that a recorded event takes, with all indexes, in bytes. Measured with `benches/screen.rs`.
+/// The memory used per recorded event, including all indexes, in bytes. The value was measured with `benches/screen.rs`.
 const EVENT_BYTES: u64 = 600;
-/// The most events where the free memory is not known.
+/// The maximum number of events when the amount of free memory is unknown.
 const EVENTS_MAX: u64 = 10_000_000;
-/// The most events of a run in a page, which may have 2 GiB for all of its runs.
+/// The maximum number of events per run on the web page, which has at most 2 GiB for all its runs.
 const EVENTS_MAX_PAGE: u64 = 500_000;
 
-/// A run has more events than fit.
+/// The error returned when a run has more events than fit in memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TooLong {
-    /// The most events that fit.
+    /// The maximum number of events that fit.
     pub most: u64,
 }
 
-/// The most events that another run may have.
+/// Returns the maximum number of events that an additional run may have.
 #[must_use]
 pub fn room() -> u64 {
     if cfg!(target_family = "wasm") {
         return EVENTS_MAX_PAGE;
     }
-    // Half of the free memory: while a run is prepared for the screen, a part of it is there twice.
+    // Use only half of the free memory, because some of a run's data is duplicated while the recording is built.
     free_memory().map_or(EVENTS_MAX, |bytes| bytes / 2 / EVENT_BYTES)
 }
 
-/// The memory that programs can still have, in bytes, as Linux tells it.
+/// Returns the available memory in bytes, as reported by Linux.
 fn free_memory() -> Option<u64> {
     let text = std::fs::read_to_string("/proc/meminfo").ok()?;
     let line = text.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
@@ -40,7 +40,7 @@ fn free_memory() -> Option<u64> {
     kibibytes.checked_mul(1_024)
 }
 
-/// Runs a scenario turn by turn, to stop it when it has more than `most` events.
+/// Runs a scenario incrementally and aborts the run if it exceeds `most` events.
 pub fn record(scenario: Scenario, seed: u64, most: u64) -> Result<(Recording, RunSummary), TooLong> {
     let mut session = Session::new(&scenario, &RunOptions::of(seed));
     let (mut recorder, mut checks) = (Recorder::new(true), Checks::new(scenario.drawn(seed).promises()));

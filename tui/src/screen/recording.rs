@@ -1,4 +1,4 @@
-//! A recorded run, with indexes for fast display: names, beats, states of the cluster, and marks for the timeline.
+//! A recorded run with the indexes needed for fast rendering: names, key events, cluster states and timeline markers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,54 +25,56 @@ use crate::panes::lanes::readers;
 use crate::panes::messages::index::MessageIndex;
 use crate::panes::put::width;
 
-/// A partition of the scenario, which is also shown before it is created.
+/// A partition declared in the scenario, which is shown even before it is created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expected {
-    /// Its name, such as `orders-0`.
+    /// The partition's name, such as `orders-0`.
     pub name: String,
-    /// Its replicas, the preferred leader first.
+    /// The partition's replicas, with the preferred leader first.
     pub replicas: Vec<BrokerId>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckFinding {
     pub name: String,
-    /// For example `violated`.
+    /// The status of the check, such as `violated`.
     pub status: String,
     /// Whether the check is violated.
     pub is_violation: bool,
     pub step: Option<Step>,
-    /// The offset that it is about.
+    /// The partition and offset that the finding refers to.
     pub place: Option<(TopicPartition, Offset)>,
     pub detail: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordedPartition {
-    /// `None`: the run did not create it.
+    /// The partition's ID, or `None` if the run never created the partition.
     pub id: Option<TopicPartition>,
     pub name: String,
-    /// The first assignment.
+    /// The initial replica assignment.
     pub replicas: Vec<BrokerId>,
-    /// The largest space that its consumers need.
+    /// The maximum space needed to draw the partition's consumers.
     pub readers: Room,
-    /// The common prefix of all keys, up to its last punctuation: `bed-` for `bed-1` and `bed-2`. Often empty.
+    /// The common prefix of all keys, up to its last punctuation character. For example, `bed-1` and `bed-2` have the prefix
+    /// `bed-`. The prefix is often empty.
     pub key_prefix: String,
 }
 
-/// The most rows and columns that the consumers of a partition need at any time of the run.
+/// The maximum number of rows and columns that a partition's consumers need at any point in the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Room {
     pub rows: usize,
     pub columns: i32,
 }
 
-/// The kinds of marks on the timeline. If several share a column, the last of this list is shown.
+/// The kinds of timeline markers, in increasing priority. If several markers share a column, the marker with the highest priority
+/// is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MarkKind {
-    /// Retention or compaction deleted records of a topic that is not internal.
+    /// Retention or compaction deleted records from a non-internal topic.
     Deletion,
-    /// A group has a new assignment.
+    /// A consumer group received a new assignment.
     Rebalance,
     /// A process restarted or resumed, or a fault ended.
     Recovery,
@@ -95,61 +97,63 @@ pub struct TimelineMark {
 pub struct Recording {
     pub trace: Trace,
     pub names: Names,
-    /// The state of the cluster at any step.
+    /// The index that provides the state of the cluster at any step.
     pub course: Course,
-    /// The steps of its beats, in order.
+    /// The steps of the run's key events, in order.
     pub beats: Vec<Step>,
-    /// The beats as a reader sees them first, with set-up and routine folded.
+    /// The key events as they are initially displayed, with setup and routine events collapsed.
     pub parts: Vec<Part>,
     pub partitions: Vec<RecordedPartition>,
     /// The index of the first partition that a client writes to.
     pub first: usize,
-    /// The values of the records that producers sent, by the digest of key and value.
+    /// The values of the records that producers sent, indexed by the digest of the key and value.
     pub values: BTreeMap<Digest, Bytes>,
-    /// Kafka's metrics at any step.
+    /// The index that provides Kafka's metrics at any step.
     pub dashboard: Dashboard,
-    /// The groups at the end of the run, with all their members and partitions over time.
+    /// The groups at the end of the run, including every member and partition that they ever had.
     pub groups: Vec<GroupView>,
-    /// All transactional ids of the run, in order.
+    /// All transactional IDs in the run, sorted.
     pub transactional_ids: Vec<TransactionalId>,
     pub findings: Vec<CheckFinding>,
-    /// The steps at which a record is lost, a check is violated, or a client gets an error.
+    /// The steps at which a record is lost, a check is violated or a client receives an error.
     pub troubles: Vec<Step>,
-    /// What came of it for its clients.
+    /// The outcome of the run from the clients' point of view.
     pub result: RunResult,
-    /// Settings that would have prevented what its verdict is about. Often none.
+    /// The settings that would have prevented the run's violation, if any.
     pub remedies: Remedies,
     pub marks: Vec<TimelineMark>,
-    /// Where messages ended, and which of them matter.
+    /// The index of where each message was delivered or lost, and of which messages are important.
     pub messages: MessageIndex,
     /// The description of the run, which is shown at its first step.
     pub about: String,
-    /// The command that shows the run, without the options for a frame: `tribunal watch 06-lost-ack`.
+    /// The command that opens the run, without the options that select a frame, such as `tribunal watch 06-lost-ack`.
     pub command: String,
-    /// The scenario, from which the run can be repeated with other faults. `None`: only its events are known.
+    /// The scenario, which is needed to repeat the run with different faults, or `None` if only the events are available.
     pub scenario: Option<Arc<Scenario>>,
-    /// The moments of its guided story. Often none.
+    /// The run's guide, which may be empty.
     pub guide: Guide,
     /// The time at the right end of the timeline.
     pub end: Instant,
-    /// The story of the last event. That of a whole run looks for each acknowledged record in each log, which takes too long for a key.
+    /// The precomputed explanation of the last event. Building this explanation searches every log for every acknowledged record,
+    /// which is too slow to do on a key press.
     pub ending: Story,
 }
 
 impl Recording {
-    /// Prepares a run. `expected`: the partitions of its scenario, for those that the run does not create.
+    /// Builds the indexes for a run. `expected` lists the scenario's partitions, so that they are shown even if the run never
+    /// creates them.
     #[must_use]
     pub fn new(trace: Trace, expected: &[Expected], findings: Vec<CheckFinding>) -> Self {
         let names = trace.names();
         let course = Course::of(&trace.events);
         let mut beats = find::beats(&trace.events);
-        // A step with a violated check is always a beat; those of the other troubles are by themselves.
+        // A step that violates a check is always a key event. The steps of the other problems are already key events.
         beats.extend(findings.iter().filter(|finding| finding.is_violation).filter_map(|finding| finding.step));
         beats.sort_unstable();
         beats.dedup();
         let mut partitions = partitions(&trace, &names, expected);
         let marks = marks(&trace, &names, &findings);
-        // Internal topics only if no other topic is written to.
+        // Select an internal topic only if no other topic is written to.
         let written = |is_meant: fn(&str) -> bool| {
             trace.events.iter().find_map(|event| match &event.fact {
                 Fact::Log(LogFact::RecordsAppended { partition, .. })
@@ -163,7 +167,7 @@ impl Recording {
         let written = written(|topic| !is_internal(topic)).or_else(|| written(|_| true));
         let first = partitions.iter().position(|shown| shown.id.is_some() && shown.id == written).unwrap_or(0);
         let end = course.view_at(&trace.events, trace.last().unwrap_or(Step(0)));
-        // The room is that for all consumers of the run, so that the layout does not change from step to step.
+        // Reserve space for all consumers in the run so that the layout stays fixed between steps.
         for view in course.checkpoints().iter().chain([&end]) {
             partitions.iter_mut().for_each(|shown| shown.make_room(view, &names));
         }
@@ -201,7 +205,7 @@ impl Recording {
         }
     }
 
-    /// Sets the command that shows the run.
+    /// Sets the command that opens the run.
     #[must_use]
     pub fn shown_by(self, command: String) -> Self {
         Self { command, ..self }
@@ -222,14 +226,14 @@ impl Recording {
         self.trace.last().unwrap_or(Step(0))
     }
 
-    /// The time at the right end of the timeline.
+    /// Returns the time at the right end of the timeline.
     #[must_use]
     pub fn end(&self) -> Instant {
         self.end
     }
 
-    /// The last of the links that are cut or healed right after a step. A fault and its links are one moment to a reader, and a view of
-    /// the fault alone would show links as whole that it has cut.
+    /// Returns the last of the link failures or repairs that directly follow `step`, or `step` itself if there are none. The user
+    /// sees a fault and its link changes as one event, so the view at the fault must already include those changes.
     #[must_use]
     pub fn with_links(&self, step: Step) -> Step {
         let is_link = |event: &&Event| matches!(event.fact, Fact::Fault(FaultFact::LinkCut { .. } | FaultFact::LinkHealed { .. }));
@@ -238,20 +242,20 @@ impl Recording {
         links.last().map_or(step, |link| link.step)
     }
 
-    /// The first beat after a step.
+    /// Returns the first key event after a step.
     #[must_use]
     pub fn beat_after(&self, step: Step) -> Option<Step> {
         self.beats.get(self.beats.partition_point(|beat| *beat <= step)).copied()
     }
 
-    /// The last beat before a step.
+    /// Returns the last key event before a step.
     #[must_use]
     pub fn beat_before(&self, step: Step) -> Option<Step> {
         let earlier = self.beats.partition_point(|beat| *beat < step).checked_sub(1)?;
         self.beats.get(earlier).copied()
     }
 
-    /// A check violated at this step, else the first one violated before it.
+    /// Returns a check that is violated at `step`, or else the first check violated before `step`.
     #[must_use]
     pub fn violation_by(&self, step: Step) -> Option<&CheckFinding> {
         self.verdicts(step).next().or_else(|| {
@@ -259,12 +263,12 @@ impl Recording {
         })
     }
 
-    /// The checks violated at a step.
+    /// Returns the checks that are violated at a step.
     pub fn verdicts(&self, step: Step) -> impl Iterator<Item = &CheckFinding> {
         self.broken().filter(move |(found, _)| *found == step).map(|(_, finding)| finding)
     }
 
-    /// All violated checks with their steps. A check on the whole run has the last step.
+    /// Returns all violated checks with their steps. A check that applies to the whole run is reported at the last step.
     pub fn broken(&self) -> impl Iterator<Item = (Step, &CheckFinding)> {
         let broken = self.findings.iter().filter(|finding| finding.is_violation);
         broken.map(|finding| (finding.step.unwrap_or(self.last()), finding))
@@ -272,7 +276,7 @@ impl Recording {
 }
 
 impl RecordedPartition {
-    /// Extends the space for consumers to what they need in `view`.
+    /// Grows the space reserved for consumers to fit the consumers in `view`.
     fn make_room(&mut self, view: &View, names: &Names) {
         let Some(partition) = self.id.and_then(|id| view.partition(id)) else { return };
         let readings = readers::all(partition);
@@ -321,7 +325,7 @@ fn partitions(trace: &Trace, names: &Names, expected: &[Expected]) -> Vec<Record
     shown
 }
 
-/// See [`Recording::values`].
+/// Builds [`Recording::values`].
 fn values(trace: &Trace) -> BTreeMap<Digest, Bytes> {
     let sent = trace.events.iter().filter_map(|event| match &event.fact {
         Fact::Client(ClientFact::SendInvoked { record, .. }) => Some((record.digest, record.value.clone()?)),
@@ -330,7 +334,7 @@ fn values(trace: &Trace) -> BTreeMap<Digest, Bytes> {
     sent.collect()
 }
 
-/// See [`Recording::transactional_ids`].
+/// Builds [`Recording::transactional_ids`].
 fn transactional_ids(trace: &Trace) -> Vec<TransactionalId> {
     let changed = trace.events.iter().filter_map(|event| match &event.fact {
         Fact::Transaction(TransactionFact::TransactionChanged { id, .. }) => Some(id),
@@ -339,10 +343,10 @@ fn transactional_ids(trace: &Trace) -> Vec<TransactionalId> {
     changed.collect::<BTreeSet<_>>().into_iter().cloned().collect()
 }
 
-/// See [`RecordedPartition::key_prefix`].
+/// Computes [`RecordedPartition::key_prefix`] for each partition.
 fn key_prefixes(trace: &Trace) -> BTreeMap<TopicPartition, String> {
     let mut common: BTreeMap<TopicPartition, &[u8]> = BTreeMap::new();
-    // The key of a marker is a number of Kafka's.
+    // Skip transaction markers, because their keys are numbers defined by Kafka.
     let markers = trace.events.iter().filter_map(|event| match &event.fact {
         Fact::Log(LogFact::TransactionEnded { partition, marker, .. }) => Some((*partition, *marker)),
         _ => None,
@@ -367,7 +371,7 @@ fn key_prefixes(trace: &Trace) -> BTreeMap<TopicPartition, String> {
     named.collect()
 }
 
-/// Whether a topic or a partition is internal.
+/// Returns whether a topic or partition name is internal.
 fn is_internal(name: &str) -> bool {
     name.starts_with("__")
 }

@@ -1,7 +1,8 @@
-//! What came of a run: the records that it lost, stored or read twice, and its longest wait.
+//! The outcome of a run: lost records, duplicates, reprocessed records and the longest wait.
 
 use tribunal::check::loss::Suggestion;
 use tribunal::check::{Account, CheckResult, Checks};
+use tribunal::event::counted;
 use tribunal::ids::Step;
 use tribunal::time::Duration;
 use tribunal::trial::Outcome;
@@ -9,21 +10,21 @@ use tribunal::trial::Outcome;
 use super::Recording;
 use crate::panes::put::short_time;
 
-/// The most records that a text names.
+/// The maximum number of records listed by name.
 const NAMED: usize = 4;
 
-/// The judgement on a run, from its checks.
+/// The check results and the client summary of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Judgement {
     pub checks: Vec<CheckResult>,
-    /// What its clients experienced. `None`: that was not kept.
+    /// The client summary, or `None` if no summary was recorded.
     pub account: Option<Account>,
-    /// How many records were stored again, beyond what their applications had sent.
+    /// The number of duplicate records that were stored in addition to the records that the applications sent.
     pub stored_again: u64,
 }
 
 impl Judgement {
-    /// The judgement of an outcome, whose trace may be gone.
+    /// Extracts the results from an outcome. The outcome does not need to have a trace.
     #[must_use]
     pub fn of(outcome: Outcome) -> Self {
         Self { checks: outcome.checks, account: outcome.account, stored_again: outcome.stored_again }
@@ -39,35 +40,35 @@ impl From<Checks> for Judgement {
 /// Settings that would have prevented a violation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Remedies {
-    /// The most likely first.
+    /// The suggestions, with the most likely fix first.
     pub all: Vec<Suggestion>,
-    /// The step of the violation that they are about. `None`: all of the run.
+    /// The step of the violation that the suggestions address, or `None` if they apply to the whole run.
     pub at: Option<Step>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunResult {
-    /// Acknowledged records that are lost.
+    /// The number of acknowledged records that were lost.
     pub lost: u64,
-    /// The places of the first of them: `orders-0@1 (E)`.
+    /// The positions of the first few lost records, such as `orders-0@1 (E)`.
     pub named: Vec<String>,
-    /// The violated checks.
+    /// The names of the violated checks.
     pub violated: Vec<String>,
     pub stored_again: u64,
     pub read_again: u64,
-    /// Sends that failed, or never got an answer.
+    /// The number of sends that failed or never received a response.
     pub failed_sends: u64,
-    /// The longest time in which a client got nothing done, and a text that has its client and length.
+    /// The longest period in which a client made no progress, with a description that names the client.
     pub wait: Option<(Duration, String)>,
 }
 
 impl RunResult {
-    /// The result of a recorded run.
+    /// Computes the result of a recorded run.
     #[must_use]
     pub fn of(recording: &Recording, account: Option<&Account>, stored_again: u64) -> Self {
         let (found, named) = lost_records(recording);
         Self {
-            // Without an account the logs at the end of the run tell it.
+            // Without a client summary, count the losses from the logs at the end of the run.
             lost: account.map_or(found, Account::lost_records),
             named,
             violated: recording.broken().map(|(_, finding)| finding.name.clone()).collect(),
@@ -78,16 +79,16 @@ impl RunResult {
         }
     }
 
-    /// Whether nothing is lost and no check violated.
+    /// Returns whether the run lost no records and violated no checks.
     #[must_use]
     pub fn is_good(&self) -> bool {
         self.lost == 0 && self.violated.is_empty()
     }
 
-    /// What it lost, what was stored or read twice, and what waited: the loss first.
+    /// Returns lines that summarize data loss, duplicates, reprocessing, failed sends and waits. Data loss comes first.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
-        // A lost record violates a check in most cases, and says more than its name.
+        // A lost record usually violates a check too, and reporting the loss is more informative than naming the check.
         let violated = if self.violated.is_empty() || self.lost > 0 {
             String::new()
         } else {
@@ -96,18 +97,15 @@ impl RunResult {
         let mut lines = vec![self.loss() + &violated];
         let twice = match (self.stored_again, self.read_again) {
             (0, 0) => None,
-            (stored, 0) => Some(format!("{stored} stored twice")),
-            (0, read) => Some(format!("{read} read twice")),
-            (stored, read) => Some(format!("{stored} stored twice, {read} read twice")),
+            (stored, 0) => Some(counted(stored, "duplicate")),
+            (0, read) => Some(format!("{} reprocessed", counted(read, "record"))),
+            (stored, read) => Some(format!("{}, {read} reprocessed", counted(stored, "duplicate"))),
         };
-        // The length comes first: on a narrow screen the end is cut off.
+        // Put the duration first, because a narrow screen truncates the end of the line.
         let wait = self.wait.as_ref().map(|(length, wait)| format!("waited {} ({wait})", short_time(length.0)));
-        let failed = (self.failed_sends > 0).then(|| {
-            let sends = if self.failed_sends == 1 { "send" } else { "sends" };
-            format!("{} {sends} failed or without an answer", self.failed_sends)
-        });
+        let failed = (self.failed_sends > 0).then(|| format!("{} failed or got no response", counted(self.failed_sends, "send")));
         if twice.is_none() && wait.is_none() && failed.is_none() {
-            lines.push("nothing twice, no long wait".to_owned());
+            lines.push("no duplicates or long waits".to_owned());
         }
         lines.extend(twice.into_iter().chain(failed).chain(wait));
         lines
@@ -122,13 +120,12 @@ impl RunResult {
         };
         match self.lost {
             0 => "no acknowledged record lost".to_owned(),
-            1 => format!("1 acknowledged record lost{names}"),
-            count => format!("{count} acknowledged records lost{names}"),
+            count => format!("{} lost{names}", counted(count, "acknowledged record")),
         }
     }
 }
 
-/// The acknowledged records without a copy at the end of the run: their number, and the first of them by name.
+/// Returns the number of acknowledged records that no replica has at the end of the run, and the names of the first few.
 fn lost_records(recording: &Recording) -> (u64, Vec<String>) {
     let names = &recording.names;
     let end = recording.course.view_at(recording.events(), recording.last());

@@ -1,16 +1,16 @@
-//! The search for events and records by text. A text that is the key of a record means the record: `E` then finds its steps, and not every
-//! word with that letter.
+//! Text search over events and records. If the search text is a record key, the search matches that record. For example, `E` finds
+//! the steps of the record with key `E` instead of every word that contains the letter.
 
 use tribunal::event::{ClientFact, Event, Fact, SentRecord};
 use tribunal::ids::Step;
 
 use super::{Model, Recording};
 
-/// What is searched.
+/// The pattern to search for.
 enum SearchPattern {
-    /// The key of a record, as it is.
+    /// A record key, matched exactly.
     Key(String),
-    /// Any text, in lower case.
+    /// Arbitrary text, converted to lowercase.
     Text(String),
 }
 
@@ -24,7 +24,7 @@ impl Recording {
         }
     }
 
-    /// Whether a step has the text: in its words, in the name of its process, or in a record that it sends.
+    /// Returns whether the pattern occurs in a step's event text, in its process name or in a record that the step sends.
     fn has(&self, step: Step, pattern: &SearchPattern) -> bool {
         let Some(event) = self.trace.event(step) else { return false };
         let words = || event.text(&self.names, self.events()).words;
@@ -39,7 +39,7 @@ impl Recording {
     }
 }
 
-/// Whether a text has these letters as a word of their own.
+/// Returns whether `text` contains `word` as a whole word.
 fn has_word(text: &str, word: &str) -> bool {
     let is_end = |letter: Option<char>| letter.is_none_or(|letter| !letter.is_alphanumeric());
     text.match_indices(word).any(|(at, _)| {
@@ -55,14 +55,13 @@ fn sent(event: &Event) -> Option<&SentRecord> {
     }
 }
 
-/// Whether the value of a record has the text. Its key is in the words of the event.
+/// Returns whether a record's value contains the text. The key is already part of the event text.
 fn has_value(record: &SentRecord, text: &str) -> bool {
     record.value.as_ref().is_some_and(|value| String::from_utf8_lossy(value).to_lowercase().contains(text))
 }
 
 impl Model {
-    /// Moves to the next beat after the cursor that has the searched text, or to the last one before it. At the end of the run it goes on
-    /// at the other end.
+    /// Moves to the next or previous key event that matches the search text, wrapping around at either end of the run.
     pub(super) fn find(&mut self, is_forward: bool) {
         let Some(searched) = self.searched.clone() else { return };
         self.is_playing = false;
@@ -79,12 +78,12 @@ impl Model {
         };
         let Some(step) = found.copied() else {
             self.searched = None;
-            self.notice = Some(format!("no step and no record of this run has the text `{searched}`"));
+            self.notice = Some(format!("no event or record in this run matches `{searched}`"));
             return;
         };
         let is_turned = (step <= cursor) == is_forward;
         self.move_to(step);
-        let turned = if is_turned { ", from the other end of the run" } else { "" };
-        self.notice = Some(format!("`{searched}`: [ and ] go to the others{turned}"));
+        let turned = if is_turned { " (search wrapped around)" } else { "" };
+        self.notice = Some(format!("found `{searched}`; press [ or ] for other matches{turned}"));
     }
 }

@@ -1,5 +1,6 @@
-//! How the arrow keys and playing go through a run: from one step that matters to the next. Set-up and routine are passed over, as `run`
-//! folds them into a line; `⇧→` still stops at every event, and the Story view opens folded lines.
+//! Determines where the arrow keys and playback stop. Both move from one key event to the next and skip the setup and routine
+//! events that `tribunal run` collapses into one line. `⇧→` still stops at every event, and the Story view can expand collapsed
+//! lines.
 
 use tribunal::ids::Step;
 
@@ -7,7 +8,7 @@ use super::Model;
 use super::lines::StoryLine;
 
 impl Model {
-    /// The next step that matters after a step. `None`: the run, or the part of it that is known, ends there.
+    /// Returns the next step to stop at after `step`, or `None` if the visible part of the run ends there.
     #[must_use]
     pub fn step_after(&self, step: Step) -> Option<Step> {
         let mut line = self.line_at(step);
@@ -17,7 +18,7 @@ impl Model {
             match line {
                 Some(StoryLine::Beat(beat)) if beat > step => break Some(beat),
                 Some(StoryLine::Beat(_)) => {}
-                // The last line of a run may be a folded one: the way still leads to its end.
+                // If the last line of the run is collapsed, stepping must still reach the end of the run.
                 Some(StoryLine::Folded(part)) => folded = Some(part.last),
                 None => break self.recording.beats.last().copied().max(folded).filter(|last| *last > step),
             }
@@ -26,11 +27,11 @@ impl Model {
         shown.into_iter().chain(stops).min()
     }
 
-    /// The last step that matters before a step.
+    /// Returns the last step to stop at before `step`.
     #[must_use]
     pub fn step_before(&self, step: Step) -> Option<Step> {
         let mut line = self.line_at(step);
-        // Within a folded line the step before may be on the same line as the cursor.
+        // Inside a collapsed line, the previous step may be on the same line as the cursor.
         if let Some(StoryLine::Beat(beat)) = line
             && beat < step
         {
@@ -48,7 +49,7 @@ impl Model {
         shown.into_iter().chain(stops).max()
     }
 
-    /// The steps that are never passed over: where the reader began, troubles, and for those who follow the guide its moments.
+    /// Returns the steps that are never skipped: the opening position, the problems and, if the guide is active, the guide's stops.
     fn stops(&self, is_meant: impl Fn(Step) -> bool) -> impl Iterator<Item = Step> {
         let moments = self.recording.guide.moments.iter().map(|moment| moment.step);
         let moments = moments.filter(|_| self.guide.index.is_some()).filter(|step| *step <= self.recording.last());
@@ -56,7 +57,7 @@ impl Model {
         moments.chain(troubles).chain([self.opening]).filter(move |step| is_meant(*step))
     }
 
-    /// The next trouble after the cursor.
+    /// Returns the step of the next problem after the cursor.
     #[must_use]
     pub fn trouble_ahead(&self) -> Option<Step> {
         let troubles = &self.recording.troubles;

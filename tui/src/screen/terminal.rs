@@ -1,7 +1,7 @@
-//! The terminal: its setup and restoration, and the event loop.
+//! Sets up the terminal, runs the event loop and restores the terminal afterward.
 //!
-//! Invariant: the terminal is restored when the loop ends by a key, an error, a panic or a signal: main screen, cursor visible, no raw
-//! mode, no mouse capture.
+//! Invariant: the terminal is restored whether the loop ends because of a key, an error, a panic or a signal. Restoring switches to
+//! the main screen, shows the cursor, and disables raw mode and mouse capture.
 
 use std::io::{self, Write, stdout};
 use std::ops::ControlFlow;
@@ -24,15 +24,16 @@ use super::model::ScreenEffect;
 use super::theme::Look;
 use super::{Model, ScreenMessage, click, frame, keys, update};
 
-/// The shortest time between two frames while playing: 30 frames per second, so that slow connections keep up.
+/// The minimum time between two frames during playback. Limiting playback to 30 frames per second lets slow connections keep up.
 const FRAME: RealDuration = RealDuration::from_millis(33);
 
-/// Shows a model on the terminal until the user leaves. Errors: those of the terminal.
+/// Shows a model on the terminal until the user quits. Returns an error if terminal I/O fails.
 pub fn run(mut model: Model, look: Look, with_mouse: bool) -> io::Result<()> {
     hold(with_mouse, || turn(&mut model, &mut Terminal::new(CrosstermBackend::new(stdout()))?, look))
 }
 
-/// Takes the terminal over (raw mode, alternate screen), runs `body`, and restores it. Errors: those of the terminal and of `body`.
+/// Switches the terminal to raw mode and the alternate screen, runs `body`, and restores the terminal. Returns an error if terminal
+/// I/O or `body` fails.
 pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let guard = TerminalGuard::enter(with_mouse)?;
     let ended = body();
@@ -40,7 +41,7 @@ pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Resu
     ended
 }
 
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "playing follows real time; the model gets only durations")]
+#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "playback follows the wall clock; the model sees only durations")]
 fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> io::Result<()> {
     let mut last = std::time::Instant::now();
     draw(model, terminal, look)?;
@@ -56,10 +57,10 @@ fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>
             last = now;
         } else {
             is_stale |= take(model, terminal.size()?.into())?;
-            // The time of a pause does not count as playing time.
+            // Time spent paused does not count as playback time.
             last = std::time::Instant::now();
         }
-        // Waiting events are handled before the next frame, so that a held key or a dragged mouse does not lag.
+        // Handle all pending input before the next frame so that holding a key or dragging the mouse does not cause lag.
         while !model.is_done && event::poll(RealDuration::ZERO)? {
             is_stale |= take(model, terminal.size()?.into())?;
         }
@@ -74,9 +75,9 @@ fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>
     Ok(())
 }
 
-/// Does what the model cannot do itself. Returns a message for the user.
+/// Performs a side effect on behalf of the model and returns a message for the user.
 fn carry_out(effect: ScreenEffect, model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> String {
-    // The frame stays as it is, with the progress in its footer.
+    // Keep showing the current frame, with the progress in its footer.
     let mut shown = model.clone();
     let mut progress = |words: String| {
         shown.notice = Some(words);
@@ -87,20 +88,20 @@ fn carry_out(effect: ScreenEffect, model: &mut Model, terminal: &mut Terminal<Cr
     };
     match effect {
         ScreenEffect::Shrink => {
-            let _ = progress("making it small (any key: enough)".to_owned());
+            let _ = progress("shrinking (press any key to stop)".to_owned());
             model.make_small(&mut progress)
         }
         ScreenEffect::Doom => {
-            let _ = progress("trying other futures (any key: enough)".to_owned());
+            let _ = progress("rerunning with different random choices (press any key to stop)".to_owned());
             model.find_doom(&mut progress)
         }
         ScreenEffect::Save { name, text } => match crate::files::create(&name, &text) {
-            Ok(file) => format!("saved: tribunal run {file}, tribunal watch {file}"),
-            Err(error) => format!("{name}.toml cannot be written: {error}"),
+            Ok(file) => format!("saved; use `tribunal run {file}` or `tribunal watch {file}`"),
+            Err(error) => format!("cannot write {name}.toml: {error}"),
         },
         ScreenEffect::Copy(text) => match execute!(stdout(), CopyToClipboard::to_clipboard_from(&text)) {
-            Ok(()) => format!("copied, if the terminal allows it: {text}"),
-            Err(error) => format!("not copied: {error}"),
+            Ok(()) => format!("copied (if your terminal allows clipboard access): {text}"),
+            Err(error) => format!("cannot copy the command: {error}"),
         },
     }
 }
@@ -109,7 +110,7 @@ fn is_key(event: &Event) -> bool {
     matches!(event, Event::Key(key) if key.kind != KeyEventKind::Release)
 }
 
-/// Handles the next event of the terminal. Returns whether the frame may have changed.
+/// Handles the next terminal event. Returns whether the frame may have changed.
 fn take(model: &mut Model, area: Rect) -> io::Result<bool> {
     let message = match event::read()? {
         Event::Key(event) => key(event).and_then(|key| keys::message(key, &model.overlay)),
@@ -124,9 +125,9 @@ fn take(model: &mut Model, area: Rect) -> io::Result<bool> {
     Ok(has_message)
 }
 
-/// The key of an event. `None`: it has no meaning, or is released.
+/// Converts a terminal key event. Returns `None` for unsupported keys and for key releases.
 pub(super) fn key(event: KeyEvent) -> Option<PressedKey> {
-    // Some terminals also report the release of a key, which would then act twice.
+    // Some terminals also report key releases, which would trigger each action twice.
     if event.kind == KeyEventKind::Release {
         return None;
     }
@@ -134,7 +135,7 @@ pub(super) fn key(event: KeyEvent) -> Option<PressedKey> {
         TerminalCode::Char(letter) if event.modifiers.contains(KeyModifiers::CONTROL) => {
             return Some(PressedKey::Control(letter.to_ascii_lowercase()));
         }
-        // A letter with Shift arrives as a capital letter, so the modifier is not compared.
+        // A letter typed with Shift arrives as a capital letter, so ignore the modifier.
         TerminalCode::Char(letter) => return Some(PressedKey::Char(letter)),
         TerminalCode::BackTab => return Some(PressedKey::Code(KeyCode::BackTab)),
         TerminalCode::Left => KeyCode::Left,
@@ -152,7 +153,7 @@ pub(super) fn key(event: KeyEvent) -> Option<PressedKey> {
     Some(if event.modifiers.contains(KeyModifiers::SHIFT) { PressedKey::Shift(code) } else { PressedKey::Code(code) })
 }
 
-/// The wheel moves by beats, a click on the timeline moves to that time.
+/// Handles a mouse event. The wheel steps through key events, and a click on the timeline jumps to that time.
 fn point(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
     match mouse.kind {
         MouseEventKind::ScrollDown => update(model, ScreenMessage::BeatForward),
@@ -166,7 +167,7 @@ fn point(model: &mut Model, area: Rect, mouse: MouseEvent) -> bool {
 }
 
 fn draw(model: &Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> io::Result<()> {
-    // The terminal shows the frame when it is complete, so that it does not flicker.
+    // Use a synchronized update so that the terminal shows only complete frames and does not flicker.
     queue!(stdout(), BeginSynchronizedUpdate)?;
     terminal.draw(|screen| {
         let mut buffer = frame(model, screen.area());
@@ -178,7 +179,7 @@ fn draw(model: &Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, lo
 
 type Hook = Arc<dyn Fn(&PanicHookInfo<'_>) + Send + Sync>;
 
-/// Restores the terminal when it is dropped.
+/// A guard that restores the terminal when it is dropped.
 pub(super) struct TerminalGuard {
     earlier: Hook,
     #[cfg(unix)]
@@ -194,7 +195,7 @@ impl TerminalGuard {
             #[cfg(unix)]
             watch: watch_signals()?,
         };
-        // The terminal is restored first: the message would disappear with the alternate screen.
+        // Restore the terminal first, or the panic message would disappear with the alternate screen.
         std::panic::set_hook(Box::new(move |panic| {
             leave();
             earlier(panic);
@@ -212,7 +213,7 @@ impl Drop for TerminalGuard {
         leave();
         #[cfg(unix)]
         self.watch.close();
-        // `set_hook` itself panics in a thread that is panicking, which would abort the program.
+        // Calling `set_hook` from a panicking thread panics again, which would abort the program.
         if !std::thread::panicking() {
             let earlier = Arc::clone(&self.earlier);
             std::panic::set_hook(Box::new(move |panic| earlier(panic)));
@@ -220,8 +221,9 @@ impl Drop for TerminalGuard {
     }
 }
 
-/// Starts a thread that restores the terminal when a signal ends the program. SIGINT and SIGQUIT come from other processes, because a
-/// terminal in raw mode does not send them. Errors: those of the system.
+/// Starts a thread that restores the terminal when a signal terminates the program. SIGINT and SIGQUIT can come only from other
+/// processes, because a terminal in raw mode does not send them. Returns an error if the signal handlers or the thread cannot be
+/// created.
 #[cfg(unix)]
 fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
@@ -237,7 +239,7 @@ fn watch_signals() -> io::Result<signal_hook::iterator::Handle> {
     Ok(handle)
 }
 
-/// Restores the terminal. Each part is independent of errors in the others.
+/// Restores the terminal. Every step runs even if an earlier step fails.
 fn leave() {
     let _ = execute!(stdout(), DisableMouseCapture, DisableBracketedPaste, EndSynchronizedUpdate);
     let _ = execute!(stdout(), terminal::LeaveAlternateScreen, cursor::Show);

@@ -1,4 +1,4 @@
-//! The screen as a whole: frames of the lost acknowledgement, every size, random keys.
+//! Tests the whole terminal UI with snapshots of a lost acknowledged record, many screen sizes and random key presses.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::sync::{Arc, LazyLock};
@@ -30,7 +30,7 @@ fn recording() -> Arc<Recording> {
             is_violation: true,
             step: Some(lost.step),
             place: None,
-            detail: "record 4 (E)".to_owned(),
+            detail: "offset 4 (E)".to_owned(),
         },
         CheckFinding {
             name: "log-matching".to_owned(),
@@ -44,12 +44,12 @@ fn recording() -> Arc<Recording> {
     Arc::new(Recording::new(trace, &[], findings))
 }
 
-/// The trace of no run.
+/// Returns an empty trace.
 fn nothing() -> Trace {
     Recorder::new(true).into_trace()
 }
 
-/// The screen at the last event of which `wanted` holds.
+/// Returns the model at the last event that matches `wanted`.
 fn at(wanted: impl Fn(&Event) -> bool) -> Model {
     let mut model = Model::new(recording());
     let step = traces::last(model.recording.events(), wanted).step;
@@ -105,14 +105,15 @@ fn a_diverged_record_is_struck_and_the_broken_promise_is_told() {
     assert!(frame.contains("diverged"), "{frame}");
     assert!(frame.contains("doomed"), "{frame}");
     let end = text(&at(|_| true), (80, 24));
-    assert!(end.contains("lost") && end.contains("no copy left"), "{end}");
+    assert!(end.contains("lost") && end.contains("no replica has it"), "{end}");
 }
 
 fn diverged() -> Model {
     at(|event| matches!(&event.fact, Fact::Log(LogFact::LogRecovered { recovery }) if recovery.partition == ORDERS))
 }
 
-/// Sizes of a terminal, each remainder of a few small numbers among them: layouts change with widths and heights, not with each one.
+/// Returns a sample of terminal sizes that covers every remainder of a few small divisors. Testing every size is unnecessary,
+/// because the layout changes only at certain widths and heights.
 pub(crate) fn sizes() -> impl Iterator<Item = (u16, u16)> {
     (0..=210).flat_map(|width| (0..=62).map(move |height| (width, height))).step_by(13)
 }
@@ -130,14 +131,14 @@ fn no_size_panics_and_a_small_one_gets_a_notice() {
         models.push(model);
     }
     for (width, height) in sizes() {
-        // Two of the models in turn at every size.
+        // Test two of the models at each size, rotating through the list.
         let turn = usize::from(width) * 63 + usize::from(height);
         for model in [&models[turn % models.len()], &models[(turn / 2 + 3) % models.len()]] {
             let frame = frame(model, Rect::new(0, 0, width, height));
             assert_eq!((frame.area.width, frame.area.height), (width, height));
         }
     }
-    assert!(text(&crash(), (59, 20)).contains("tribunal needs 60x16 (this is 59x20); q quits"));
+    assert!(text(&crash(), (59, 20)).contains("must be at least 60x16 but is 59x20"));
     for size in [(60, 16), (79, 23), (80, 24), (139, 36), (160, 30), (210, 62)] {
         for model in &models {
             let _ = text(model, size);
@@ -150,7 +151,7 @@ fn a_step_and_a_step_back_give_the_same_frame() {
     let mut model = Model::new(recording());
     let area = Rect::new(0, 0, 80, 24);
     while model.cursor() < model.recording.last() {
-        // All steps that matter, and a few of the many others.
+        // Check all key events and a sample of the other steps.
         if model.recording.beats.contains(&model.cursor()) || model.cursor().0.is_multiple_of(7) {
             let before = frame(&model, area);
             update(&mut model, ScreenMessage::EventForward);
@@ -193,7 +194,7 @@ fn a_kind_a_step_and_a_time_can_be_gone_to() {
     }
 }
 
-/// Any key of a keyboard; keys that have a meaning are more frequent.
+/// Generates an arbitrary key, favoring keys that have bindings.
 fn any_key() -> impl Strategy<Value = PressedKey> {
     let bound: Vec<PressedKey> = keys::BINDINGS.iter().flat_map(|binding| binding.keys).copied().collect();
     prop_oneof![
@@ -204,7 +205,7 @@ fn any_key() -> impl Strategy<Value = PressedKey> {
     ]
 }
 
-/// A key, after which the terminal has this size.
+/// Generates a key and the terminal size after that key.
 fn any_input() -> impl Strategy<Value = (PressedKey, u16, u16)> {
     (any_key(), 1_u16..=210, 1_u16..=62)
 }
@@ -238,7 +239,7 @@ proptest! {
     }
 }
 
-/// Recordings with each kind of event: replicas, groups, the quorum, and a long log.
+/// Recordings that together cover replication, groups, the quorum and a long log.
 static RUNS: LazyLock<[Arc<Recording>; 4]> = LazyLock::new(|| {
     let others = [&traces::GROUPS, &traces::TWO_SIDES, &traces::LONG_LOG];
     let [groups, quorum, long] = others.map(|trace| Arc::new(Recording::new(Trace::clone(trace), &[], Vec::new())));
@@ -285,7 +286,7 @@ fn the_help_names_every_key_on_a_small_screen_and_then_every_shape() {
 
 #[test]
 fn every_glyph_that_a_view_draws_is_in_its_help() {
-    // Frames are known without a word, and prose has its own signs.
+    // Borders need no explanation, and event texts have their own symbols.
     let plain = "─│├┤┼┬┌┐└┘·…→←↑↓⇒⇐⇧«»’–—−";
     for recording in &RUNS[..2] {
         let mut model = Model::new(Arc::clone(recording));
@@ -305,8 +306,8 @@ fn every_glyph_that_a_view_draws_is_in_its_help() {
     }
 }
 
-/// A long run in which a claim is found broken early in the log, when much more has been written. At both steps the producer gets a
-/// response, which is no beat by itself.
+/// Returns a long run in which two violations are found at early offsets after many more records have been written. At both steps,
+/// the producer receives a response, which is not normally a key event.
 fn broken_early() -> Model {
     let trace = traces::LONG_LOG.clone();
     let finding = |written, offset| {
@@ -327,7 +328,7 @@ fn broken_early() -> Model {
     Model::new(Arc::new(Recording::new(trace, &[], findings)))
 }
 
-/// The steps of the two findings.
+/// Returns the steps of the two findings.
 fn broken_at(model: &Model) -> [Step; 2] {
     [0, 1].map(|index| model.recording.findings[index].step.expect("it has a step"))
 }

@@ -1,37 +1,37 @@
-//! The colours and their meanings, and filters for terminals with fewer colours or glyphs.
+//! The color theme, and filters for terminals that support fewer colors or glyphs.
 //!
-//! Panes always draw in Unicode and RGB; filters convert the finished buffer. The palette is that of Okabe and Ito, which colour-blind
-//! people can distinguish, lightened for a dark background.
+//! Panes always draw with Unicode and RGB colors, and the filters convert the finished buffer. The theme uses the colorblind-safe
+//! Okabe-Ito palette, lightened for a dark background.
 //!
-//! Invariant: what differs in colour also differs in glyph.
+//! Invariant: states that differ in color also differ in glyph.
 
 use ratatui_core::buffer::Buffer;
 use ratatui_core::style::{Color, Modifier, Style};
 
-/// Plain text.
+/// The color of normal text.
 pub const TEXT: Color = Color::Rgb(0xD5, 0xDC, 0xE4);
-/// Secondary text.
+/// The color of secondary text.
 pub const DIM: Color = Color::Rgb(0x8A, 0x96, 0xA3);
-/// The future, and lines between panes.
+/// The color of future events and of the rules between panes.
 pub const FAINT: Color = Color::Rgb(0x4B, 0x57, 0x64);
-/// The background of the title and of the keys.
+/// The background color of the title bar and the footer.
 pub const BAR: Color = Color::Rgb(0x1C, 0x24, 0x2E);
-/// The background of the cursor's row, and of changes.
+/// The background color of the cursor's row and of highlighted changes.
 pub const HERE: Color = Color::Rgb(0x26, 0x31, 0x3D);
-/// The background, and text on a filled cell.
+/// The color of the background and of text on a filled cell.
 pub const INK: Color = Color::Rgb(0x10, 0x15, 0x1B);
-/// The leader and its high watermark.
+/// The color of the leader and its high watermark.
 pub const LEADER: Color = Color::Rgb(0xF0, 0xE4, 0x42);
-/// Failures and losses.
+/// The color of failures and data loss.
 pub const FAULT: Color = Color::Rgb(0xE8, 0x70, 0x2A);
-/// Clients.
+/// The color of clients.
 pub const CLIENT: Color = Color::Rgb(0xCC, 0x79, 0xA7);
-/// Success.
+/// The color of successful outcomes.
 pub const GOOD: Color = Color::Rgb(0x2B, 0xB7, 0x8E);
-/// The colours of epochs, in turn.
+/// The colors that successive epochs cycle through.
 pub const EPOCHS: [Color; 3] = [Color::Rgb(0x56, 0xB4, 0xE9), Color::Rgb(0xE6, 0x9F, 0x00), Color::Rgb(0x2B, 0xB7, 0x8E)];
 
-/// The names of the colours, for a surface that has its own, such as a page with a light background.
+/// The names of the colors, for front ends that have their own palette, such as the web page with a light background.
 pub const ROLES: [(&str, Color); 12] = [
     ("text", TEXT),
     ("dim", DIM),
@@ -47,13 +47,13 @@ pub const ROLES: [(&str, Color); 12] = [
     ("epoch-1", EPOCHS[1]),
 ];
 
-/// The name of a colour. `None`: it is none of the theme.
+/// Returns the name of a color, or `None` if the color is not part of the theme.
 #[must_use]
 pub fn role(colour: Color) -> Option<&'static str> {
     ROLES.iter().find(|(_, known)| *known == colour).map(|(name, _)| *name)
 }
 
-/// Plain text.
+/// Returns the style for normal text.
 #[must_use]
 pub fn text() -> Style {
     Style::new().fg(TEXT)
@@ -79,7 +79,7 @@ pub fn leader() -> Style {
     Style::new().fg(LEADER).add_modifier(Modifier::BOLD)
 }
 
-/// The record that is followed, on its cells.
+/// Returns the style for the cells of the followed record.
 #[must_use]
 pub fn followed() -> Style {
     Style::new().fg(INK).bg(LEADER).add_modifier(Modifier::BOLD)
@@ -90,7 +90,7 @@ pub fn fault() -> Style {
     Style::new().fg(FAULT)
 }
 
-/// Clients.
+/// Returns the style for clients.
 #[must_use]
 pub fn client() -> Style {
     Style::new().fg(CLIENT)
@@ -102,40 +102,40 @@ pub fn epoch(epoch: u32) -> Color {
     EPOCHS.get(index).copied().unwrap_or(TEXT)
 }
 
-/// The colours that a terminal supports.
+/// The colors that a terminal supports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Colours {
-    /// 24 bits.
+    /// 24-bit color.
     #[default]
     True,
-    /// 24 bits, with white text on black and no dim colours.
+    /// 24-bit color with high contrast, using white text on black and no dim colors.
     Contrast,
-    /// The 256 colours of xterm.
+    /// The xterm 256-color palette.
     Ansi256,
-    /// The 16 basic colours.
+    /// The 16 basic ANSI colors.
     Ansi16,
-    /// None, only bold, dim, reverse and underline.
+    /// No color. Only bold, dim, reverse and underline are used.
     Mono,
 }
 
-/// The filters for a terminal.
+/// The color and glyph filters for a terminal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Look {
     pub colours: Colours,
-    /// Plain ASCII glyphs.
+    /// Whether to use only ASCII glyphs.
     pub ascii: bool,
 }
 
 /// The environment variables that describe a terminal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TerminalEnvironment<'a> {
-    /// `NO_COLOR`.
+    /// The value of `NO_COLOR`.
     pub no_color: Option<&'a str>,
-    /// `COLORTERM`.
+    /// The value of `COLORTERM`.
     pub colorterm: Option<&'a str>,
-    /// `TERM`.
+    /// The value of `TERM`.
     pub term: Option<&'a str>,
-    /// The first set of `LC_ALL`, `LC_CTYPE`, `LANG`.
+    /// The value of `LC_ALL`, `LC_CTYPE` or `LANG`, whichever is set first.
     pub locale: Option<&'a str>,
 }
 
@@ -144,7 +144,7 @@ impl Look {
     #[must_use]
     pub fn of(environment: TerminalEnvironment<'_>) -> Self {
         let is_set = |value: Option<&str>| value.is_some_and(|value| !value.is_empty());
-        // `NO_COLOR` counts whatever its value is, unless it is empty (no-color.org).
+        // Any non-empty value of `NO_COLOR` disables color (see no-color.org).
         let colours = if is_set(environment.no_color) {
             Colours::Mono
         } else if matches!(environment.colorterm, Some("truecolor" | "24bit")) {
@@ -161,7 +161,7 @@ impl Look {
         Self { colours, ascii: !utf8 }
     }
 
-    /// Converts a buffer.
+    /// Applies the filters to a buffer.
     pub fn apply(self, buffer: &mut Buffer) {
         for cell in &mut buffer.content {
             if self.ascii && !cell.symbol().is_ascii() {
@@ -174,7 +174,7 @@ impl Look {
                 Colours::Ansi256 => (cell.fg, cell.bg) = (ansi256(cell.fg), ansi256(cell.bg)),
                 Colours::Ansi16 => (cell.fg, cell.bg) = (ansi16(cell.fg), ansi16(cell.bg)),
                 Colours::Mono => {
-                    // Committed records differ from others by their background, which has to show without colours too.
+                    // Committed records are distinguished by their background, which must remain visible without color.
                     if EPOCHS.contains(&cell.bg) {
                         cell.modifier |= Modifier::REVERSED;
                     }
@@ -194,7 +194,8 @@ impl Look {
     }
 }
 
-/// A text colour of at least 7:1 on black, as WCAG 2.2 asks for level AAA. Text on filled cells stays black.
+/// Returns a text color with a contrast ratio of at least 7:1 on black, as WCAG 2.2 requires for level AAA. Text on filled cells
+/// stays black.
 fn contrasting(colour: Color) -> Color {
     match colour {
         TEXT => Color::Rgb(0xFF, 0xFF, 0xFF),
@@ -216,7 +217,7 @@ fn contrasting_ground(colour: Color) -> Color {
     }
 }
 
-/// A text with plain ASCII signs in place of arrows, marks and lines. Letters of other languages stay, unless `ascii` is set.
+/// Replaces the arrows, symbols and lines in a text with ASCII. Non-ASCII letters are kept unless `ascii` is set.
 #[must_use]
 pub fn plain_signs(text: &str, ascii: bool) -> String {
     let mut plain_text = String::with_capacity(text.len());
@@ -232,7 +233,7 @@ pub fn plain_signs(text: &str, ascii: bool) -> String {
     plain_text
 }
 
-/// The ASCII glyph for a glyph of the panes.
+/// Returns the ASCII replacement for a glyph that the panes draw.
 fn plain(glyph: char) -> char {
     match glyph {
         '─' | '━' | '–' | '╌' | '═' => '-',
@@ -243,7 +244,7 @@ fn plain(glyph: char) -> char {
         '╭' | '╮' | '┌' | '┐' | '┬' => '.',
         '╰' | '╯' | '└' | '┘' => '\'',
         '·' | '⋯' | '┊' => '.',
-        // A point at the end of a cut text would look like the end of a sentence.
+        // A period at the end of truncated text would look like the end of a sentence.
         '…' => '~',
         '▪' => '#',
         '†' => 't',
@@ -282,7 +283,7 @@ fn ansi256(colour: Color) -> Color {
     };
     let spread = red.max(green).max(blue) - red.min(green).min(blue);
     if spread < 24 {
-        // The 24 greys are finer than the colour cube.
+        // The 24-step gray ramp is finer than the color cube.
         let mean = (u16::from(red) + u16::from(green) + u16::from(blue)) / 3;
         let step = u8::try_from(mean.saturating_sub(3) / 10).unwrap_or(23).min(23);
         return Color::Indexed(232 + step);
@@ -306,9 +307,9 @@ fn ansi16(colour: Color) -> Color {
     }
 }
 
-/// WCAG's contrast of two colours, times 100.
+/// Returns the WCAG contrast ratio of two colors.
 #[cfg(test)]
-#[allow(clippy::float_arithmetic, reason = "luminance is defined in reals, and this is a test")]
+#[allow(clippy::float_arithmetic, reason = "luminance is a real number, and only tests use this function")]
 pub(crate) fn contrast(one: Color, other: Color) -> f64 {
     let luminance = |colour: Color| {
         let Color::Rgb(red, green, blue) = colour else { return 0.0 };

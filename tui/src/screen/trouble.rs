@@ -1,5 +1,5 @@
-//! The troubles of a run: records that are lost, violated checks, and errors that reach a client. The keys `}` and `{` go from one to the
-//! next, and a run without a guide opens just before the first.
+//! Finds the problems in a run, which are lost records, violated checks and errors that reach an application. The `}` and `{` keys
+//! jump between problems, and a run without a guide opens just before its first problem.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +10,20 @@ use tribunal::trace::fold;
 
 use super::recording::CheckFinding;
 
-/// One cut can fail thousands of sends. A client that gets an error again is still in the same trouble, unless it has succeeded with
-/// something in between and this time has passed.
+/// The minimum time between two errors of one client for them to count as separate problems. The client must also have succeeded in
+/// between. Without this rule, one network partition could produce thousands of problems.
 const SERIES: Duration = Duration(1_000_000);
 
-/// The steps of all troubles, in order.
+/// Returns the steps of all problems, in order.
 #[must_use]
 pub fn troubles(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     let last = events.last().map_or(Step(0), |event| event.step);
     let violated = findings.iter().filter(|finding| finding.is_violation);
     let mut steps: Vec<Step> = violated.map(|finding| finding.step.unwrap_or(last)).collect();
-    // Before the first record clients wait for the cluster to start, and an error is part of that.
+    // Ignore errors before the first record, because clients are still waiting for the cluster to start.
     let opening = fold::opening(events).unwrap_or(Step(0));
     let mut acknowledged = AcknowledgedOffsets::default();
-    // The last error of each client, and whether it has succeeded since.
+    // The time of each client's last error, and whether the client has succeeded since then.
     let mut errors: BTreeMap<ProcessId, (Instant, bool)> = BTreeMap::new();
     for event in events {
         match &event.fact {
@@ -55,7 +55,8 @@ pub fn troubles(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     steps
 }
 
-/// The offsets that were acknowledged, to notice a leader whose log ends before them. The checks report only the first loss of a run.
+/// The acknowledged offsets, which are used to detect a new leader whose log lacks them. The checks are not enough, because they
+/// report only the first loss in a run.
 #[derive(Default)]
 struct AcknowledgedOffsets(BTreeMap<TopicPartition, Vec<Offset>>);
 
@@ -64,7 +65,7 @@ impl AcknowledgedOffsets {
         self.0.entry(partition).or_default().push(offset);
     }
 
-    /// Removes the offsets from `end` on. Returns whether there were any.
+    /// Removes the offsets at or above `end`. Returns whether any offsets were removed.
     fn cut(&mut self, partition: TopicPartition, end: Offset) -> bool {
         let Some(offsets) = self.0.get_mut(&partition) else { return false };
         let before = offsets.len();
@@ -73,7 +74,7 @@ impl AcknowledgedOffsets {
     }
 }
 
-/// Whether an application gets an error. What its client retries by itself is none.
+/// Returns whether an event reports an error to the application. Errors that the client retries internally do not count.
 fn is_error(fact: &ClientFact) -> bool {
     matches!(
         fact,

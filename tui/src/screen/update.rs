@@ -1,4 +1,4 @@
-//! Changes the model by a message.
+//! Applies messages to the model.
 
 use tribunal::ids::Step;
 use tribunal::time::Duration;
@@ -8,25 +8,25 @@ use super::message::ScreenMessage;
 use super::model::{ManualWindow, Model, ScreenEffect, ScreenOverlay};
 use super::overlay;
 
-/// The duration of a beat at speed x1.
+/// The time for which playback shows each key event at speed x1.
 const BEAT: Duration = Duration::from_millis(700);
 const SLOWEST: i8 = -2;
 const FASTEST: i8 = 6;
 
-#[allow(clippy::needless_pass_by_value, reason = "a message is executed once")]
+#[allow(clippy::needless_pass_by_value, reason = "each message is handled only once")]
 pub fn update(model: &mut Model, message: ScreenMessage) {
-    // While playing time passes with every frame, and would remove a notice at once.
+    // Playback sends `Passed` on every frame, which would otherwise clear a notice immediately.
     if !matches!(message, ScreenMessage::Passed(_)) {
         model.notice = None;
     }
     match message {
         ScreenMessage::BeatForward => match &model.followed {
-            Some(followed) => live(model, followed.after(model.cursor()), "the record's life ends here"),
+            Some(followed) => live(model, followed.after(model.cursor()), "the record's history ends here"),
             None if model.fork.is_some() => compared(model, 1),
             None => forward(model, model.step_after(model.cursor())),
         },
         ScreenMessage::BeatBack => match &model.followed {
-            Some(followed) => live(model, followed.before(model.cursor()), "the record's life begins here"),
+            Some(followed) => live(model, followed.before(model.cursor()), "the record's history starts here"),
             None if model.fork.is_some() => compared(model, -1),
             None => back(model, model.step_before(model.cursor())),
         },
@@ -64,7 +64,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         ScreenMessage::TryFault => try_change(model),
         ScreenMessage::Undo => {
             let is_undone = model.leave_fork() || model.leave_small();
-            model.notice = Some(if is_undone { "this is the run without that change" } else { "no change was tried" }.to_owned());
+            model.notice = Some(if is_undone { "the last change was undone" } else { "there is nothing to undo" }.to_owned());
         }
         ScreenMessage::Save => save(model),
         ScreenMessage::Shrink => model.prove(ScreenEffect::Shrink),
@@ -95,7 +95,7 @@ pub fn update(model: &mut Model, message: ScreenMessage) {
         | ScreenMessage::Accept
         | ScreenMessage::Close => overlay::update(model, &message),
         ScreenMessage::Quit => model.is_done = true,
-        ScreenMessage::Unknown(letter) => model.notice = Some(format!("{letter} does nothing here: ? shows the keys")),
+        ScreenMessage::Unknown(letter) => model.notice = Some(format!("{letter} does nothing here; press ? to see the keys")),
     }
     model.settle_guide();
 }
@@ -113,7 +113,7 @@ fn forward(model: &mut Model, step: Option<Step>) {
     model.is_playing = false;
     match step.filter(|step| *step <= model.recording.last()) {
         Some(step) => model.move_to(step),
-        None if model.is_future_hidden() => model.notice = Some("a question comes first: n shows it".to_owned()),
+        None if model.is_future_hidden() => model.notice = Some("a question comes first; press n to see it".to_owned()),
         None => model.notice = Some("this is the end of the run".to_owned()),
     }
 }
@@ -126,12 +126,12 @@ fn back(model: &mut Model, step: Option<Step>) {
     }
 }
 
-/// Moves to another step of the followed record's life.
+/// Moves to another step in the followed record's history.
 fn live(model: &mut Model, step: Option<Step>, end: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
-        None => model.notice = Some(format!("{end} (r goes back to the whole story)")),
+        None => model.notice = Some(format!("{end} (press r to stop following it)")),
     }
 }
 
@@ -141,14 +141,15 @@ fn follow(model: &mut Model) {
     }
     match model.record_here() {
         Some(record) => model.follow(record),
-        None => model.notice = Some("no record is written yet: → goes on, and : takes one such as orders-0@1 or key=E".to_owned()),
+        None => model.notice = Some("no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
+         key=E".to_owned()),
     }
 }
 
 fn follow_neighbour(model: &mut Model, by: i64) {
     match model.next_record(by) {
         Some(record) => model.follow(record),
-        None => model.notice = Some("there is no other record on this side".to_owned()),
+        None => model.notice = Some("there are no more records in this direction".to_owned()),
     }
 }
 
@@ -156,7 +157,7 @@ fn kind(model: &mut Model, step: Option<Step>, way: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
-        None => model.notice = Some(format!("no {} {way} this step (e chooses another kind)", model.kind.name())),
+        None => model.notice = Some(format!("no {} {way} this step (press e to choose another event type)", model.kind.name())),
     }
 }
 
@@ -164,25 +165,25 @@ fn trouble(model: &mut Model, step: Option<Step>, way: &str) {
     model.is_playing = false;
     match step {
         Some(step) => model.move_to(step),
-        None => model.notice = Some(format!("no loss, no violated check and no error of a client {way} this step")),
+        None => model.notice = Some(format!("no data loss, violated check or client error {way} this step")),
     }
 }
 
-/// Moves to the next step of either future.
+/// Moves to the next or previous step in either of the two runs.
 fn compared(model: &mut Model, by: isize) {
     model.is_playing = false;
     let is_moved = model.next_row(by).is_some_and(|row| model.move_to_row(row));
     if !is_moved {
-        model.notice = Some(if by > 0 { "both runs end here" } else { "both runs begin here" }.to_owned());
+        model.notice = Some(if by > 0 { "both runs end here" } else { "both runs start here" }.to_owned());
     }
 }
 
-/// Scrolls the window of offsets, but not beyond the log.
+/// Scrolls the visible offsets, stopping at the ends of the log.
 fn scroll(model: &mut Model, by: i64) {
     let (around, moved) = model.hand.map_or_else(|| (model.around(), 0), |hand| (hand.around, hand.by));
     let Some(shown) = model.shown() else { return };
     let most = i64::try_from(model.partition_view(shown).end().0).unwrap_or(i64::MAX);
-    // A window that follows the log end can only be scrolled back.
+    // A range that follows the end of the log can only be scrolled backward.
     let by = moved.saturating_add(by).clamp(-most, if around.is_some() { most } else { 0 });
     model.hand = (around.is_some() || by != 0).then_some(ManualWindow { around, by });
 }
@@ -203,7 +204,7 @@ fn passed(model: &mut Model, span: Duration) {
     let due = model.waited.0 / beat.0;
     model.waited = Duration(model.waited.0 % beat.0);
     let mut step = model.cursor();
-    // After a slow frame several steps may be due. Only the last of them is drawn.
+    // After a slow frame, several steps may be due. Only the last step is drawn.
     for _ in 0..due {
         match model.step_after(step) {
             Some(next) => step = next,
@@ -218,31 +219,31 @@ fn passed(model: &mut Model, span: Duration) {
     }
 }
 
-/// The duration of a beat at a speed, see [`Model::speed`].
+/// Returns the time for which playback shows each key event at the given speed (see [`Model::speed`]).
 #[must_use]
 pub fn beat_length(speed: i8) -> Duration {
     let by = u32::from(speed.unsigned_abs());
     Duration(if speed < 0 { BEAT.0 << by } else { BEAT.0 >> by })
 }
 
-/// `x1/2`, `x4`
+/// Formats a playback speed, such as `x1/2` or `x4`.
 #[must_use]
 pub fn speed_words(speed: i8) -> String {
     let times = 1_u32 << u32::from(speed.unsigned_abs()).min(16);
     if speed < 0 { format!("x1/{times}") } else { format!("x{times}") }
 }
 
-/// Opens the menu of changes.
+/// Opens the what-if menu.
 pub(crate) fn try_change(model: &mut Model) {
     model.is_playing = false;
     if model.is_future_hidden() {
-        // The other run would tell most of what the question hides.
-        model.notice = Some("first answer the question of the guide, or skip it with Esc".to_owned());
+        // A second run would reveal most of what the question hides.
+        model.notice = Some("answer the guide's question first, or press Esc to skip it".to_owned());
         return;
     }
     match model.what_if() {
         Some(menu) => model.overlay = ScreenOverlay::WhatIf(menu),
-        None => model.notice = Some("the scenario of this run is not known, so it cannot run again".to_owned()),
+        None => model.notice = Some("this run cannot be repeated because its scenario is not available".to_owned()),
     }
 }
 
@@ -252,11 +253,11 @@ fn save(model: &mut Model) {
         return;
     }
     let (Some(scenario), true) = (&model.recording.scenario, model.fork.is_some()) else {
-        model.notice = Some("no change was tried, so the scenario is as it was (f tries one)".to_owned());
+        model.notice = Some("there are no changes to save; press f to try a setting or a fault".to_owned());
         return;
     };
     match scenario.with_settings_in_text() {
         Ok(saved) => model.effect = Some(ScreenEffect::Save { name: format!("{}-fork", scenario.name), text: saved.text }),
-        Err(mistake) => model.notice = Some(format!("the settings cannot be written into the scenario: {}", mistake.message)),
+        Err(mistake) => model.notice = Some(format!("cannot write the settings to the scenario: {}", mistake.message)),
     }
 }

@@ -1,4 +1,4 @@
-//! Following a record, and reading the Story view.
+//! Tests following a record, the Story view, forks and search.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::sync::{Arc, LazyLock};
@@ -12,7 +12,7 @@ use super::model::{ScreenEffect, ScreenOverlay};
 use super::theme::Colours;
 use super::{Format, Look, Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update};
 
-/// The story in which an acknowledged record is lost.
+/// Returns the model of the lesson in which an acknowledged record is lost.
 pub(super) fn lost_ack() -> Model {
     let scenario = Scenario::embedded("06-lost-ack").expect("a story of the program").expect("a good scenario");
     let outcome = tribunal::run(&scenario, scenario.seed);
@@ -49,11 +49,11 @@ fn a_record_is_followed_through_its_life_in_every_view() {
         }
         update(&mut model, ScreenMessage::BeatForward);
     }
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("life ends here")), "{:?}", model.notice);
+    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("history ends here")), "{:?}", model.notice);
     press(&mut model, &[ScreenMessage::BeatBack, ScreenMessage::BeatBack, ScreenMessage::BeatBack, ScreenMessage::BeatBack]);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("life begins here")), "{:?}", model.notice);
+    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("history starts here")), "{:?}", model.notice);
     update(&mut model, ScreenMessage::ScrollLeft);
-    assert!(text(&model).contains("The life of orders-0@0"), "{}", text(&model));
+    assert!(text(&model).contains("History of orders-0@0"), "{}", text(&model));
     update(&mut model, ScreenMessage::Close);
     assert!(text(&model).contains("What happens here"), "{}", text(&model));
 }
@@ -62,7 +62,7 @@ fn a_record_is_followed_through_its_life_in_every_view() {
 fn the_record_at_the_cursor_is_followed() {
     let mut model = lost_ack();
     update(&mut model, ScreenMessage::Follow);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no record is written yet")), "{:?}", model.notice);
+    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no record has been written yet")), "{:?}", model.notice);
     for (time, place) in [("1.190s", "orders-0@1"), ("1.031s", "orders-0@0"), ("3.9s", "orders-0@1")] {
         go_to(&mut model, time);
         update(&mut model, ScreenMessage::Follow);
@@ -77,7 +77,7 @@ fn a_record_that_does_not_exist_changes_nothing() {
     let mut model = lost_ack();
     go_to(&mut model, "1.190s");
     let before = model.cursor();
-    for (text, answer) in [("orders-0@99", "no record"), ("key=Z", "no record"), ("orders", "no step")] {
+    for (text, answer) in [("orders-0@99", "no record"), ("key=Z", "no record"), ("orders", "not a step")] {
         go_to(&mut model, text);
         assert!(model.notice.as_ref().is_some_and(|notice| notice.contains(answer)), "{:?}", model.notice);
         assert!(model.followed.is_none() && model.cursor() == before);
@@ -96,7 +96,7 @@ fn the_story_folds_set_up_and_enter_opens_it() {
     press(&mut model, &[ScreenMessage::Zoom, ScreenMessage::Zoom]);
     model.unfolded.clear();
     assert_eq!(text(&model).lines().skip(1).take(12).collect::<Vec<_>>(), folded.lines().skip(1).take(12).collect::<Vec<_>>());
-    // Down to the first record, whose logs Enter shows.
+    // Move down to the first record and press Enter to show its logs.
     press(&mut model, &[ScreenMessage::SelectNext, ScreenMessage::Open]);
     assert_eq!(model.shows, ViewKind::Logs);
     assert!(text(&model).contains("p1 sends its record 1 (a)"), "{}", text(&model));
@@ -105,7 +105,7 @@ fn the_story_folds_set_up_and_enter_opens_it() {
     assert!(text(&model).contains("▶    0.000s ⋯"), "{}", text(&model));
 }
 
-/// Every entry of the menu at the cursor, as `target … change`.
+/// Returns every fault entry of the menu at the cursor, formatted as `target … change`.
 fn menu(model: &Model) -> Vec<String> {
     let menu = model.what_if().expect("something can fail here");
     let entries =
@@ -120,13 +120,13 @@ fn a_fault_can_be_tried_and_both_futures_are_shown() {
     update(&mut model, ScreenMessage::TryFault);
     insta::assert_snapshot!("what-if-80x24", text(&model));
     press(&mut model, &[ScreenMessage::Close]);
-    // The first record is on all replicas. Without its leader the second one is never written, so nothing is lost.
+    // The first record is on all replicas. Once the leader crashes, the second record is never written, so nothing is lost.
     go_to(&mut model, "1.100s");
     let (before, cursor) = (text(&model), model.cursor());
     let menu = model.what_if().expect("something can fail here");
     let target = menu.targets.iter().position(|(name, _)| name == "b3").expect("the leader can crash");
     update(&mut model, ScreenMessage::TryFault);
-    // The first Tab goes from the settings to the faults.
+    // The first Tab moves from the settings to the faults.
     (0..=target).for_each(|_| update(&mut model, ScreenMessage::NextPane));
     update(&mut model, ScreenMessage::Accept);
     assert_eq!(model.shows, ViewKind::Futures, "{:?}", model.notice);
@@ -136,7 +136,7 @@ fn a_fault_can_be_tried_and_both_futures_are_shown() {
     model.notice = None;
     assert_eq!((text(&model), model.cursor()), (before, cursor));
     press(&mut model, &[ScreenMessage::Undo]);
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no change was tried")));
+    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("there is nothing to undo")));
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn a_saved_fork_is_the_same_run() {
     {
         assert!(entries.iter().any(|entry| entry.contains(words)), "{words}: {entries:?}");
     }
-    // The second target is the request that carries the record, and the first that can happen to it is its loss.
+    // The second target is the request that carries the record, and its first fault drops the request.
     assert!(entries.iter().any(|entry| entry.contains("produce") && entry.ends_with("is lost")), "{entries:?}");
     press(
         &mut model,
@@ -159,7 +159,7 @@ fn a_saved_fork_is_the_same_run() {
     assert_eq!(name, "lost-ack-fork");
     let saved = Scenario::read(&text, "lost-ack-fork.toml").expect("a good scenario");
     assert_eq!(tribunal::run(&saved, saved.seed).hash, model.recording.trace.hash);
-    // The message that was chosen is the one that was lost.
+    // The selected message must be the message that was lost.
     let fork = model.fork.as_ref().expect("a fork");
     let events = model.recording.events();
     let sent = events.iter().find(|event| event.step == fork.difference).expect("the runs differ");
@@ -181,7 +181,7 @@ fn the_setting_that_keeps_the_record_is_the_first_to_try() {
     assert!(model.command().contains("--set producer.p1.acks=all"), "{}", model.command());
     update(&mut model, ScreenMessage::Show(ViewKind::Logs));
     insta::assert_snapshot!("settings-logs-80x24", text(&model));
-    // The saved scenario needs no option.
+    // The saved scenario reproduces the run without options.
     update(&mut model, ScreenMessage::Save);
     let Some(ScreenEffect::Save { text: saved, .. }) = model.effect.take() else { panic!("{:?}", model.notice) };
     let saved = Scenario::read(&saved, "lost-ack-fork.toml").expect("a good scenario");
@@ -229,8 +229,8 @@ fn a_setting_can_be_written_and_a_wrong_one_keeps_the_text_and_the_run() {
         ("producer.p1.ack=all", "did you mean `acks`"),
         ("producer.p1.acks", "KEY=VALUE"),
         ("producer.p9.acks=all", "there is no producer `p9`"),
-        ("producer.p1.acks=1", "every event of this run is the same"),
-        ("num.network.threads=5", "nothing in this simulation depends on it"),
+        ("producer.p1.acks=1", "the run is identical"),
+        ("num.network.threads=5", "has no effect in this simulation"),
     ] {
         let before = (model.cursor(), model.command());
         write(&mut model, wrong);
@@ -242,7 +242,7 @@ fn a_setting_can_be_written_and_a_wrong_one_keeps_the_text_and_the_run() {
     }
     write(&mut model, "topic.orders.min.insync.replicas=3");
     assert!(model.fork.is_some() && model.overlay == ScreenOverlay::None, "{:?}", model.overlay);
-    // A fork of a fork is compared with the first run, and each change is taken back alone.
+    // A fork of a fork is compared with the original run, and each change is undone separately.
     write(&mut model, "producer.p1.acks=all");
     let names = model.fork.as_ref().map(|fork| fork.names.clone()).expect("a fork");
     assert_eq!(names[1], "orders min.insync.replicas=3; p1 acks=all");
@@ -269,7 +269,7 @@ fn events_records_and_values_are_searched() {
     search(&mut model, "nowhere");
     assert!(model.cursor() == first && model.notice.as_ref().is_some_and(|notice| notice.contains("`nowhere`")));
     assert!(model.searched.is_none(), "[ and ] go back to the chosen kind");
-    // The key of a record is no part of other words.
+    // A record key must not match inside other words.
     press(&mut model, &[ScreenMessage::Start]);
     search(&mut model, "E");
     for _ in 0..4 {
@@ -313,8 +313,8 @@ fn a_cut_is_drawn_at_the_step_of_its_fault() {
     });
     model.move_to(struck.expect("the story has a cut"));
     let shown = text(&model);
-    assert!(shown.contains("≠ b3 leader") && shown.contains("cut from b3"), "{shown}");
-    // The frame stays the same while the reader steps through the links.
+    assert!(shown.contains("≠ b3 leader") && shown.contains("no link to b3"), "{shown}");
+    // The frame stays the same while the user steps through the individual link failures.
     update(&mut model, ScreenMessage::EventForward);
     assert!(text(&model).contains("≠ b3 leader"), "{}", text(&model));
     update(&mut model, ScreenMessage::EventBack);
@@ -349,14 +349,14 @@ proptest! {
             let seen = model.recording.with_links(model.cursor());
             prop_assert_eq!(&model.view, &model.recording.course.view_at(model.recording.events(), seen));
             if let Some(other) = &model.other {
-                // A step of one run stands beside the same step of the other, which may be some milliseconds away.
+                // Matching steps of the two runs are aligned, even though their times may differ by a few milliseconds.
                 prop_assert!(other.now().0.abs_diff(model.now().0) < 150_000, "{} and {}", model.now(), other.now());
             }
         }
     }
 }
 
-/// Keys that walk, search, fork and undo. A line end accepts.
+/// The keys that step, search, fork and undo. A newline stands for Enter.
 const KEYS: [char; 26] = [
     'l', 'h', 'L', 'H', '}', '{', ']', '[', '/', 'e', 'f', 'u', 'S', '1', '2', '3', '4', '5', '6', 'v', 'z', 'r', 'g', 'G', 'j',
     '\n',

@@ -1,17 +1,17 @@
-//! The menu of `f`: other settings for the whole run, and faults from the cursor on.
+//! The what-if menu, which `f` opens. The menu offers different settings for the whole run and faults to inject after the cursor.
 
 use tribunal::trial::what_if::{self, Change, Target};
 
 use super::Model;
 
-/// The menu of changes. The settings are always the same, the faults belong to one target at a time.
+/// The what-if menu. The menu always lists the same settings, but it lists the faults of only one target at a time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Menu {
     pub settings: Vec<Change>,
-    /// What can fail, with what can happen to it. May be empty.
+    /// The processes and messages that can fail, each with its possible faults. The list may be empty.
     pub targets: Vec<(String, Vec<Change>)>,
     pub target: usize,
-    /// The index of the selected entry, see [`Menu::entry`].
+    /// The index of the selected entry (see [`Menu::entry`]).
     pub chosen: usize,
 }
 
@@ -19,25 +19,25 @@ pub struct Menu {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MenuEntry<'a> {
     Setting(&'a Change),
-    /// Opens a prompt for any setting.
+    /// Opens a prompt for an arbitrary setting.
     AnySetting,
     Fault(&'a Change),
 }
 
 impl Menu {
-    /// The faults of the selected target.
+    /// Returns the faults of the selected target.
     #[must_use]
     pub fn faults(&self) -> &[Change] {
         self.targets.get(self.target).map_or(&[], |(_, changes)| changes)
     }
 
-    /// All entries, from top to bottom.
+    /// Returns all entries, from top to bottom.
     pub fn entries(&self) -> impl Iterator<Item = MenuEntry<'_>> {
         let settings = self.settings.iter().map(MenuEntry::Setting).chain([MenuEntry::AnySetting]);
         settings.chain(self.faults().iter().map(MenuEntry::Fault))
     }
 
-    /// The selected entry.
+    /// Returns the selected entry.
     #[must_use]
     pub fn entry(&self) -> Option<MenuEntry<'_>> {
         self.entries().nth(self.chosen)
@@ -61,13 +61,14 @@ impl Menu {
 }
 
 impl Model {
-    /// What can be tried at the cursor. `None`: the scenario is not known, so the run cannot be repeated.
+    /// Builds the what-if menu for the cursor position. Returns `None` if the scenario is not available, because the run then
+    /// cannot be repeated.
     #[must_use]
     pub fn what_if(&self) -> Option<Menu> {
         let scenario = self.recording.scenario.as_ref()?;
         let (events, names) = (self.recording.events(), &self.recording.names);
         let mut targets = what_if::targets(events, self.cursor());
-        // The server or the leader that the user looks at.
+        // Also offer the selected server and the leader of the selected partition.
         let selected = self.shows.view().selected_server(self);
         let leader = self.shown().and_then(|shown| self.view.partition(shown.id?)?.leader_id()).map(tribunal::ProcessId::Broker);
         for target in selected.into_iter().chain(leader).map(Target::Process) {
@@ -86,7 +87,7 @@ impl Model {
         });
         let targets: Vec<_> = named.filter(|(_, changes)| !changes.is_empty()).collect();
         let settings = self.settings_to_try();
-        // A run that lost something is asked for its remedy first, any other for a fault.
+        // If the run has a suggested fix, preselect that fix. Otherwise, preselect the first fault.
         let has_remedy = !self.recording.remedies.all.is_empty() && !settings.is_empty();
         let chosen = if has_remedy || targets.is_empty() { 0 } else { settings.len() + 1 };
         Some(Menu { settings, targets, target: 0, chosen })

@@ -1,5 +1,5 @@
-//! Kafka's metrics at the cursor, as the dashboards of a real cluster would show them. Those that changed since the beat before come
-//! first, then those that are not zero.
+//! Draws Kafka's metrics at the cursor, as a monitoring dashboard for a real cluster would show them. Metrics that changed since
+//! the previous key event come first, followed by the nonzero metrics.
 
 use ratatui_core::style::Modifier;
 use tribunal::trace::dashboard::Reading;
@@ -8,10 +8,10 @@ use tribunal::trace::metrics::Value;
 use super::super::put::{Pane, width};
 use crate::screen::{Model, theme};
 
-/// The columns before the metrics.
+/// The width of the label to the left of the metrics, in columns.
 const LEFT: i32 = 11;
 
-/// The rows for the metrics in a view of this height.
+/// Returns the number of rows reserved for metrics in a view of the given height.
 pub(super) fn rows(height: i32) -> i32 {
     if height < 13 { 0 } else { 2 }
 }

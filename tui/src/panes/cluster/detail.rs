@@ -1,4 +1,4 @@
-//! The selected partition or server in sentences. Differences from the committed state come first.
+//! Describes the selected partition or server in sentences. Differences from the committed metadata come first.
 
 use ratatui_core::style::Style;
 use tribunal::ids::ProcessId;
@@ -10,10 +10,10 @@ use crate::screen::model::Focus;
 use crate::screen::recording::{RecordedPartition, broker_name};
 use crate::screen::{Model, theme};
 
-/// The most sentences.
+/// The maximum number of sentences.
 const SENTENCES: usize = 6;
 
-/// The number of rows for the sentences.
+/// Returns the number of rows that the sentences need.
 pub(super) fn preferred_rows(model: &Model) -> usize {
     let partition = model.shown().and_then(|shown| shown.id).and_then(|id| model.view.partition(id));
     partition.map_or(2, |partition| partition.replicas.len() + 1).clamp(2, SENTENCES)
@@ -31,7 +31,7 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
             (model.recording.names.process(known.process).into_owned(), server(model, known))
         }
     };
-    pane.heading(0, &title, "Tab other list · ↑↓ select · Enter logs");
+    pane.heading(0, &title, "Tab switch list · ↑↓ select · Enter logs");
     for (y, (sentence, style)) in (1..pane.height()).zip(sentences) {
         let room = pane.width() - 4;
         pane.put_within(3, y, room, &sentence, style);
@@ -40,11 +40,11 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
 
 fn partition(model: &Model, shown: &RecordedPartition) -> Vec<(String, Style)> {
     let Some(partition) = shown.id.and_then(|id| model.view.partition(id)) else {
-        return vec![("The partition is not created yet.".to_owned(), theme::dim())];
+        return vec![("The partition has not been created yet.".to_owned(), theme::dim())];
     };
     let Some(truth) = &partition.committed else { return vec![("The topic is being created.".to_owned(), theme::dim())] };
     if partition.is_deleted {
-        return vec![("The topic was deleted; the replicas delete their logs.".to_owned(), theme::dim())];
+        return vec![("The topic was deleted, and the replicas are deleting their logs.".to_owned(), theme::dim())];
     }
     let leader = truth.leader.map_or_else(|| "no broker".to_owned(), |leader| broker_name(&model.recording.names, leader));
     let mut sentences = vec![(
@@ -58,7 +58,7 @@ fn partition(model: &Model, shown: &RecordedPartition) -> Vec<(String, Style)> {
         theme::text(),
     )];
     let mut replicas: Vec<&ReplicaView> = partition.replicas.iter().filter(|replica| !replica.is_deleted).collect();
-    // The worst first, because the last sentences may have no room.
+    // List the replicas with stale or wrong state first, because the last sentences may not fit.
     replicas.sort_by_key(|replica| !partition.belief(replica).is_wrong());
     sentences.extend(replicas.into_iter().map(|replica| replica_state(model, partition, replica)));
     sentences
@@ -71,12 +71,12 @@ fn moves(partition: &PartitionView) -> String {
         words.push_str(&format!(" Reassignment: adding {}, removing {}.", truth.adding, truth.removing));
     }
     if !truth.elr.is_empty() {
-        words.push_str(&format!(" The ELR {} may also lead.", truth.elr));
+        words.push_str(&format!(" The replicas in the ELR {} are also electable.", truth.elr));
     }
     words
 }
 
-/// The state of a replica.
+/// Returns a sentence that describes the state of a replica, and the style to draw it in.
 fn replica_state(model: &Model, partition: &PartitionView, replica: &ReplicaView) -> (String, Style) {
     let names = &model.recording.names;
     let name = broker_name(names, replica.broker);
@@ -87,29 +87,29 @@ fn replica_state(model: &Model, partition: &PartitionView, replica: &ReplicaView
     let truth = name_of(partition.leader_id());
     let belief = partition.belief(replica);
     let text = match belief {
-        Belief::Dead => format!("{name} is down; its disk has the records below {}.", replica.end),
+        Belief::Dead => format!("{name} is down. The log on its disk ends at offset {}.", replica.end),
         Belief::StillLeads { epoch } => {
-            let isr = replica.isr.map_or_else(String::new, |(isr, _)| format!(" with the ISR {isr}"));
-            format!("≠ {name} still believes that it leads in {epoch}{isr}. {ends}")
+            let isr = replica.isr.map_or_else(String::new, |(isr, _)| format!(" with ISR {isr}"));
+            format!("≠ {name} still acts as the leader in {epoch}{isr}. {ends}")
         }
-        Belief::NotYetLeader => format!("≠ {name} is the committed leader, but has not applied that yet. {ends}"),
+        Belief::NotYetLeader => format!("≠ {name} was elected but has not applied the change yet. {ends}"),
         Belief::FollowsOther { leader, epoch } => {
-            format!("≠ {name} follows {} in {epoch}, not {truth}: it has not applied the change yet. {ends}", name_of(leader))
+            format!("≠ {name} has stale metadata: it follows {} in {epoch} instead of {truth}. {ends}", name_of(leader))
         }
-        Belief::OtherIsr { isr } => format!("≠ {name} leads with the ISR {isr}, which is not committed. {ends}"),
+        Belief::OtherIsr { isr } => format!("≠ {name} leads with ISR {isr}, which is not the committed ISR. {ends}"),
         Belief::Offline => {
             let why = replica.trouble.as_ref().map_or_else(String::new, |why| format!(": {why}"));
             format!("≠ {name}'s replica is offline{why}.")
         }
-        Belief::Stray => format!("≠ {name} still follows, but is not a replica any more. {ends}"),
+        Belief::Stray => format!("≠ {name} is still a follower but is no longer a replica. {ends}"),
         Belief::Idle => format!("{name} has no role yet. {ends}"),
         Belief::True => match (replica.role, replica.isr) {
             (Role::Leader { epoch }, Some((isr, maximal))) if isr != maximal => {
-                format!("{name} leads in {epoch} with the ISR {isr}, and has requested {maximal}. {ends}")
+                format!("{name} leads in {epoch} with ISR {isr} and has proposed {maximal}. {ends}")
             }
             (Role::Leader { epoch }, _) => format!("{name} leads in {epoch}. {ends}"),
             (Role::Follower { epoch, leader }, _) => format!("{name} follows {} in {epoch}. {ends}", name_of(leader)),
-            (Role::None | Role::Offline, _) => format!("{name} is not a replica any more."),
+            (Role::None | Role::Offline, _) => format!("{name} is no longer a replica."),
         },
     };
     let style = if belief.is_wrong() {
@@ -137,18 +137,18 @@ fn server(model: &Model, known: &ProcessView) -> Vec<(String, Style)> {
     let quorum = &known.quorum;
     if quorum.role.is_some() {
         let vote =
-            quorum.vote.map_or_else(String::new, |(epoch, vote)| format!(" · voted {} in {epoch}", names.process(vote.voter)));
+            quorum.vote.map_or_else(String::new, |(epoch, vote)| format!(" · voted for {} in {epoch}", names.process(vote.voter)));
         let style = if servers::has_wrong_leader(&model.view, known) { theme::fault() } else { theme::text() };
-        sentences.push((format!("in the quorum: {}{vote}", servers::role_words(names, &model.view, known)), style));
+        sentences.push((format!("quorum role: {}{vote}", servers::role_words(names, &model.view, known)), style));
     }
     let (start, end) = known.metadata_log;
     if let Some(applied) = known.applied {
         let committed = model.view.metadata_end();
-        sentences.push((format!("has applied the metadata below {applied}; committed: below {committed}"), theme::text()));
+        sentences.push((format!("metadata applied up to offset {applied}, committed up to offset {committed}"), theme::text()));
     }
     if end.0 > 0 {
-        let snapshot = quorum.snapshot.map_or_else(String::new, |end| format!(" · newest snapshot below {end}"));
-        sentences.push((format!("metadata log: {start} to {end}{snapshot}"), theme::dim()));
+        let snapshot = quorum.snapshot.map_or_else(String::new, |end| format!(" · latest snapshot ends at {end}"));
+        sentences.push((format!("metadata log: offsets {start} to {end}{snapshot}"), theme::dim()));
     }
     let mut remarks = Vec::new();
     servers::common_remarks(known, &mut remarks);

@@ -1,7 +1,9 @@
-//! The Cluster view. At first it has an [`overview`] that needs no knowledge of Kafka's inside. `z` shows that inside:
+//! The Cluster view. The view opens with an [`overview`] that requires no knowledge of Kafka's internals. Pressing `z` shows the
+//! internals.
 //!
-//! Above: the servers with their state in the quorum and in the metadata, and the network, with rows for senders and
-//! columns for receivers. Below: the committed state of each partition, and the state of each of its replicas.
+//! The upper half of the detailed view lists the servers with their quorum and metadata state, next to a network table with one row
+//! per sender and one column per receiver. The lower half shows the committed state of each partition and the local state of each
+//! replica.
 //!
 //! ```text
 //!  Quorum  k2 leads e2 ────────────────────  network in ms, from ↓ to → ─
@@ -11,7 +13,7 @@
 //!  ▶ orders-0   ★ b2 e1  {2,3}       │ b1≠★e0  b2 ★e1  b3 ○e1
 //! ```
 //!
-//! Invariant: `≠` marks every state that differs from the committed one. Changes since the beat before have another background.
+//! Invariant: `≠` marks every state that differs from the committed metadata. Changes since the previous key event are highlighted.
 
 mod dashboard;
 mod detail;
@@ -32,7 +34,7 @@ use crate::screen::model::Focus;
 use crate::screen::{Model, theme};
 use servers::{ListedServer, Section};
 
-/// The most rows for partitions, unless there is more room.
+/// The maximum number of partition rows that the view requests. The view uses more rows if there is room.
 const PARTITIONS: usize = 12;
 
 pub(super) struct ClusterView;
@@ -42,7 +44,7 @@ impl ScreenView for ClusterView {
         &ViewText {
             name: "Cluster",
             option: "cluster",
-            about: "Servers, network and partitions: the actual state, and what each server knows of it",
+            about: "The state of the servers, the network and the partitions, and each server's view of that state",
             key: "Cluster: servers, metadata",
             symbols: SYMBOLS,
         }
@@ -62,7 +64,7 @@ impl ScreenView for ClusterView {
 
     fn zoom(&self, model: &mut Model) {
         model.with_internals = !model.with_internals;
-        let words = if model.with_internals { "epochs, metadata images, latencies" } else { "who leads and reaches whom" };
+        let words = if model.with_internals { "showing epochs, metadata images and latencies" } else { "showing leaders and connectivity" };
         model.notice = Some(words.to_owned());
     }
 
@@ -82,19 +84,19 @@ impl ScreenView for ClusterView {
 }
 
 const SYMBOLS: &[(&str, &str)] = &[
-    ("╰╌╳╌╯", "no message passes between these brokers"),
-    ("★", "leader of the quorum, or of the partition"),
-    ("○ ▵", "follower in the ISR, out of the ISR"),
-    ("≠", "differs from the committed state, or cut off"),
-    ("✓", "has all committed metadata"),
-    ("╳ ▸", "cut; a message in flight"),
-    ("✖ ‖ ✗", "down, paused, disk failed"),
-    ("◷", "clock wrong, or message delayed"),
-    ("~ ·", "the last message was lost; none was sent yet"),
-    ("▶ ↑ ↓", "selected; more above, more below"),
+    ("╰╌╳╌╯", "the link between these brokers is down"),
+    ("★", "leader of the quorum or of the partition"),
+    ("○ ▵", "follower in the ISR; follower out of the ISR"),
+    ("≠", "differs from the committed metadata, or is isolated"),
+    ("✓", "the server has all committed metadata"),
+    ("╳ ▸", "link is down; message in flight"),
+    ("✖ ‖ ✗", "process is down; process is paused; disk has failed"),
+    ("◷", "clock is skewed, or a message is delayed"),
+    ("~ ·", "the last message was lost; no message has been sent yet"),
+    ("▶ ↑ ↓", "selected row; more rows above; more rows below"),
 ];
 
-/// A part of a row.
+/// A styled piece of text in a row.
 #[derive(Clone, Debug)]
 pub(super) struct ClusterPiece {
     x: i32,
@@ -109,7 +111,7 @@ impl ClusterPiece {
     }
 }
 
-/// Draws the parts of a row. Those that have changed since the beat before get another background.
+/// Draws the pieces of a row and highlights the pieces that changed since the previous key event.
 pub(super) fn row(pane: &mut Pane<'_>, y: i32, now: &[ClusterPiece], before: &[ClusterPiece]) {
     for (index, piece) in now.iter().enumerate() {
         let is_new = before.get(index).is_none_or(|earlier| earlier.text != piece.text) && !piece.text.trim().is_empty();
@@ -118,7 +120,7 @@ pub(super) fn row(pane: &mut Pane<'_>, y: i32, now: &[ClusterPiece], before: &[C
     }
 }
 
-/// The rows of each part.
+/// The number of rows allotted to each section of the view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ClusterRows {
     servers: i32,
@@ -127,7 +129,8 @@ struct ClusterRows {
 }
 
 impl ClusterRows {
-    /// `lines`: the rows of all servers; the first `core` of them are not clients. `detail`: the rows of the detail.
+    /// Divides `height` rows among the sections. `lines` is the number of rows in the process list, and the first `core` of those
+    /// rows are not clients. `detail` is the number of rows that the detail section requests.
     fn choose(height: i32, lines: i32, core: i32, partitions: i32, detail: i32) -> Self {
         let least = 1 + partitions.clamp(1, if height < 12 { 1 } else { (height / 3).max(3) });
         let mut servers = core.min(height - least).max(3);
@@ -142,7 +145,7 @@ impl ClusterRows {
     }
 }
 
-/// The rows that the view can use.
+/// Returns the number of rows that the view can fill.
 #[must_use]
 pub fn preferred_rows(model: &Model) -> i32 {
     if !model.with_internals {
@@ -185,8 +188,8 @@ fn legend(pane: &mut Pane<'_>) {
         ("★", theme::leader(), "leader"),
         ("○", theme::text(), "follower in the ISR"),
         ("▵", theme::text(), "out of the ISR"),
-        ("≠", theme::fault(), "differs from committed"),
-        ("╳", theme::fault(), "cut"),
+        ("≠", theme::fault(), "not as committed"),
+        ("╳", theme::fault(), "no link"),
         ("▸", theme::client(), "in flight"),
     ] {
         if x + 2 + width(words) >= pane.width() {
@@ -197,7 +200,7 @@ fn legend(pane: &mut Pane<'_>) {
     }
 }
 
-/// The selected server, if the list of servers has the focus.
+/// Returns the selected server if the server list has the focus.
 #[must_use]
 pub fn selected_server(model: &Model) -> Option<ProcessId> {
     let all = servers::all(&model.view);
@@ -217,13 +220,13 @@ fn has_focus(model: &Model, focus: Focus) -> bool {
     model.focus == focus
 }
 
-/// The first visible row of a list, so that the selected one is visible.
+/// Returns the index of the first row to draw so that the selected row is visible.
 fn first_shown(selected: usize, count: usize, rows: usize) -> usize {
     let last = count.saturating_sub(rows);
     selected.saturating_sub(rows / 2).min(last)
 }
 
-/// A process that can be reached over the network.
+/// Returns whether a process is reachable over the network.
 fn is_peer(process: ProcessId) -> bool {
     process != ProcessId::World
 }

@@ -1,5 +1,5 @@
-//! The network as a table beside the servers, with rows for senders and columns for receivers. A cell has the latency of the last
-//! message in milliseconds, and marks for messages in flight, delays, losses and cuts.
+//! Draws the network as a table next to the servers, with one row per sender and one column per receiver. Each cell shows the
+//! latency of the last message in milliseconds, plus symbols for messages in flight, delays, losses and failed links.
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal::ids::ProcessId;
@@ -10,7 +10,7 @@ use super::super::put::{Pane, shortened, width};
 use super::servers::{ListedServer, Section};
 use crate::screen::{Model, theme};
 
-/// The columns for the servers, of all columns.
+/// Returns how many of the pane's columns the server list uses.
 pub(super) fn left(columns: i32) -> i32 {
     match columns {
         ..70 => 40,
@@ -20,7 +20,7 @@ pub(super) fn left(columns: i32) -> i32 {
     }
 }
 
-/// The visible columns of the table, and their width.
+/// The visible columns of the network table and their width.
 pub(super) struct NetworkColumns {
     to: Vec<ProcessId>,
     pitch: i32,
@@ -28,7 +28,8 @@ pub(super) struct NetworkColumns {
 }
 
 impl NetworkColumns {
-    /// All columns if they fit; else without clients, then narrower, then only those around the selected server.
+    /// Chooses the columns to show. If the full table does not fit, the method first drops the clients, then narrows the columns,
+    /// and finally keeps only the columns around the selected server.
     pub(super) fn choose(model: &Model, all: &[ListedServer], room: i32) -> Self {
         let mut peers: Vec<ProcessId> = Vec::with_capacity(all.len());
         for server in all {
@@ -55,14 +56,14 @@ impl NetworkColumns {
         self.pitch < 4
     }
 
-    /// Draws the names of the columns.
+    /// Draws the column headers.
     pub(super) fn heading(&self, model: &Model, pane: &mut Pane<'_>, left: i32) {
         let words = if self.is_narrow() { " to" } else { " ms to" };
         pane.put_left_of(left, 0, words, theme::dim());
         pane.put(left, 0, &" ".repeat(usize::try_from(self.pitch.max(0)).unwrap_or(0) * self.to.len()), theme::dim());
         for (x, peer) in (left..).step_by(usize::try_from(self.pitch).unwrap_or(1)).zip(&self.to) {
             let name = model.recording.names.process(*peer);
-            // A name without room is shortened to its number.
+            // If a name does not fit, show only its numeric suffix.
             let number = name.trim_start_matches(|letter: char| !letter.is_ascii_digit());
             let is_long = width(&name) >= self.pitch && !number.is_empty();
             let name = shortened(if is_long { number } else { &name }, self.pitch - 1);
@@ -76,7 +77,7 @@ impl NetworkColumns {
         }
     }
 
-    /// Draws the row of a sender.
+    /// Draws the row for one sender.
     pub(super) fn row(&self, model: &Model, pane: &mut Pane<'_>, y: i32, left: i32, from: ProcessId) {
         for (x, to) in (left..).step_by(usize::try_from(self.pitch).unwrap_or(1)).zip(&self.to) {
             let now = NetworkCell::of(&model.view, from, *to, self.is_narrow());
@@ -101,7 +102,7 @@ impl NetworkCell {
         }
         let is_dead = |process: ProcessId| view.process(process).is_none_or(tribunal::trace::view::ProcessView::is_dead);
         let link = view.link(from, to);
-        // First: a cut stays in force while one of the two is down.
+        // Check for a failed link first, because the link stays down even while one of the two processes is down.
         let waiting = link.map(|link| link.waiting).filter(|waiting| *waiting > 0);
         if link.is_some_and(|link| link.cuts > 0) {
             let waiting = waiting.map(|waiting| waiting.to_string()).unwrap_or_default();
@@ -111,7 +112,7 @@ impl NetworkCell {
             return plain("-", theme::faint());
         }
         let Some(link) = link else { return plain("·", theme::faint()) };
-        // The link is whole again, and what was lost on it is not sent again yet.
+        // The link has been restored, but the lost messages have not been retransmitted yet.
         if let Some(waiting) = waiting {
             return plain(&format!("◷{waiting}"), theme::fault());
         }
@@ -129,7 +130,7 @@ impl NetworkCell {
     }
 }
 
-/// Milliseconds in three columns: `0.6`, `14`, `120`, `2s`.
+/// Formats a latency as milliseconds in three columns: `0.6`, `14`, `120` or `2s`.
 fn milliseconds(us: u64) -> String {
     match us {
         0..9_950 => format!("{}.{}", us / 1_000, us / 100 % 10),
@@ -138,7 +139,7 @@ fn milliseconds(us: u64) -> String {
     }
 }
 
-/// Whether a server is cut off from all others of its kind.
+/// Returns whether a server is partitioned from all other servers of the same kind.
 pub(super) fn is_cut_off(view: &View, process: ProcessId) -> bool {
     let is_like = |other: ProcessId| std::mem::discriminant(&other) == std::mem::discriminant(&process);
     let mut others =

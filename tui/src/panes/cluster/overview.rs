@@ -1,12 +1,13 @@
-//! The cluster for a first look: who controls it, which broker leads what and is in sync, and who cannot reach whom, drawn and in words.
+//! The overview of the cluster. A diagram and a few sentences show the active controller, the leaders, the in-sync replicas and any
+//! network partitions.
 //!
 //! ```text
 //!  controllers  ★ k1   k2   k3
 //!  ┌─ b1 ───────────────┐ ┌─ b2 ───────────────┐ ┌─ b3 ✖ down ────────┐
-//!  │ ★ leads   orders-0 │ │ ○ in sync orders-0 │ │ ▵ behind  orders-0 │
+//!  │ ★ leads   orders-0 │ │ ○ in sync orders-0 │ │ ▵ lagging orders-0 │
 //!  └──────────┬─────────┘ └──────────┬─────────┘ └────────────────────┘
 //!             ╰──────────╳───────────╯
-//!  b1 and b2 cannot reach each other.
+//!  b1 cannot reach b2.
 //! ```
 
 use ratatui_core::style::Style;
@@ -23,21 +24,21 @@ use crate::screen::model::Focus;
 use crate::screen::recording::RecordedPartition;
 use crate::screen::{Model, theme};
 
-/// A narrower box has no room for a name and a role.
+/// The minimum width of a box. A narrower box cannot hold a name and a role.
 const BOX_MIN: i32 = 19;
 const BOX_MAX: i32 = 34;
-/// The columns of a role with its sign: `○ in sync `.
+/// The width of a role with its symbol, such as `○ in sync `, in columns.
 const ROLE: i32 = 11;
-/// The most lines for cuts.
+/// The maximum number of failed links that are drawn.
 const CUTS: usize = 3;
-/// The most rows of sentences.
+/// The maximum number of rows reserved for sentences.
 const WORDS: i32 = 4;
 
-/// The rows that the overview can use.
+/// Returns the number of rows that the overview can fill.
 pub(super) fn preferred_rows(model: &Model) -> usize {
     let brokers: Vec<BrokerId> = brokers(&model.view).collect();
     let most = brokers.iter().map(|broker| held(model, *broker).len()).max().unwrap_or(0);
-    // For 80 columns, which a wider screen does not fill.
+    // Assume 80 columns. On a wider screen, the sentences need fewer rows than this estimate.
     let words: usize = sentences(model).iter().map(|words| wrapped(words, 76).len()).sum();
     if let regions @ [_, ..] = regions::of(model) {
         return 1 + regions::preferred_rows(regions) + words;
@@ -66,7 +67,7 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
     }
 }
 
-/// The controllers, the brokers and the clients. `below`: the rows that are left for sentences. Returns the first of them.
+/// Draws the controllers, brokers and clients, leaving `below` rows for sentences. Returns the first row for the sentences.
 fn machines(model: &Model, all: &[ListedServer], below: i32, pane: &mut Pane<'_>) -> i32 {
     chips(model, all, Section::Quorum, pane, 1);
     let brokers: Vec<BrokerId> = brokers(&model.view).collect();
@@ -100,7 +101,7 @@ fn brokers(view: &View) -> impl Iterator<Item = BrokerId> {
     view.processes().iter().filter_map(of)
 }
 
-/// `✖`, `‖` or nothing, and the state in a word.
+/// Returns the symbol and label for the state of a process, or `None` if the process is running normally.
 pub(super) fn state(known: &ProcessView) -> Option<(char, &'static str)> {
     match known.state {
         ProcessState::Up => None,
@@ -111,7 +112,7 @@ pub(super) fn state(known: &ProcessView) -> Option<(char, &'static str)> {
     }
 }
 
-/// The controllers or the clients in one row. The selected one is marked.
+/// Draws the controllers or the clients in one row and marks the selected process.
 fn chips(model: &Model, all: &[ListedServer], section: Section, pane: &mut Pane<'_>, y: i32) {
     let title = if section == Section::Quorum { "controllers" } else { "clients" };
     let mut x = pane.put(2, y, title, theme::dim()) + 2;
@@ -126,7 +127,7 @@ fn chips(model: &Model, all: &[ListedServer], section: Section, pane: &mut Pane<
         let mark = if section == Section::Quorum && leader == Some(server.process) { "★ " } else { "" };
         let text = format!("{mark}{name}{state}{}", if is_cut && state.is_empty() { " ≠" } else { "" });
         let left = shown().count() - nth;
-        // All but the last one leave room for the number of the others.
+        // Every entry except the last leaves room for the "and N more" label.
         let others = if left > 1 { 3 + width(&format!("and {left} more")) } else { 0 };
         if x + width(&text) + others + 2 > pane.width() {
             pane.put_within(x, y, pane.width() - x - 1, &format!("and {left} more"), theme::dim());
@@ -147,7 +148,7 @@ fn chips(model: &Model, all: &[ListedServer], section: Section, pane: &mut Pane<
     }
 }
 
-/// What a broker does for a partition: the order for a reader, a sign, a word, and the style.
+/// Returns a broker's role for a partition as a sort rank, a symbol, a label and a style.
 pub(super) fn role(partition: &PartitionView, broker: BrokerId) -> Option<(u8, char, &'static str, Style)> {
     let replica = partition.replica(broker).filter(|replica| !replica.is_deleted)?;
     if partition.is_deleted {
@@ -155,28 +156,28 @@ pub(super) fn role(partition: &PartitionView, broker: BrokerId) -> Option<(u8, c
     }
     let is_leader = partition.leader_id() == Some(broker);
     Some(match partition.belief(replica) {
-        _ if replica.role == Role::Offline => (1, '✗', "no disk", theme::fault()),
-        // It takes writes that will be lost.
-        Belief::StillLeads { .. } if !is_leader => (1, '≠', "old lead", theme::fault()),
+        _ if replica.role == Role::Offline => (1, '✗', "offline", theme::fault()),
+        // A stale leader accepts writes that will be lost.
+        Belief::StillLeads { .. } if !is_leader => (1, '≠', "stale", theme::fault()),
         _ if is_leader => (0, '★', "leads", theme::leader()),
         _ if partition.is_in_sync(broker) => (2, '○', "in sync", theme::text()),
-        _ => (3, '▵', "behind", theme::fault()),
+        _ => (3, '▵', "lagging", theme::fault()),
     })
 }
 
 type Held<'a> = (&'a RecordedPartition, (u8, char, &'static str, Style));
 
-/// The partitions of a broker: what it leads first.
+/// Returns the partitions that a broker hosts, starting with the partitions that it leads.
 fn held(model: &Model, broker: BrokerId) -> Vec<Held<'_>> {
     let of = |shown: &'_ RecordedPartition| -> Option<(u8, char, &'static str, Style)> {
         let partition = model.view.partition(shown.id?)?;
         role(partition, broker)
     };
-    // Internal topics are no concern of a first look, unless one is selected.
+    // The overview hides the partitions of internal topics, except for a selected partition.
     let is_meant = |shown: &&RecordedPartition| !shown.name.starts_with("__") || model.shown() == Some(*shown);
     let all = model.recording.partitions.iter().filter(is_meant);
     let mut held: Vec<Held<'_>> = all.filter_map(|shown| Some((shown, of(shown)?))).collect();
-    // The order of the list decides between equal roles, and there internal topics are last.
+    // The sort is stable, so internal topics stay last among partitions with the same role.
     held.sort_by_key(|(_, (order, ..))| *order);
     held
 }
@@ -206,7 +207,7 @@ fn broker_box(model: &Model, all: &[ListedServer], broker: BrokerId, pane: &mut 
     partitions(model, broker, &mut pane.part(1, 1, columns - 2, rows - 2));
 }
 
-/// A line around a pane.
+/// Draws a border around a pane.
 pub(super) fn frame(pane: &mut Pane<'_>, style: Style) {
     let (columns, rows) = (pane.width(), pane.height());
     for x in 1..columns - 1 {
@@ -222,7 +223,7 @@ pub(super) fn frame(pane: &mut Pane<'_>, style: Style) {
     }
 }
 
-/// The partitions of a broker with their roles, one in each row.
+/// Draws a broker's partitions with their roles, one per row.
 fn partitions(model: &Model, broker: BrokerId, pane: &mut Pane<'_>) {
     let held = held(model, broker);
     let rows = usize::try_from(pane.height()).unwrap_or(0);
@@ -248,7 +249,7 @@ fn partitions(model: &Model, broker: BrokerId, pane: &mut Pane<'_>) {
     }
 }
 
-/// The cut links between brokers, as their indexes, the neighbours first.
+/// Returns the failed links between brokers as pairs of indexes, with adjacent brokers first.
 fn cuts(view: &View, brokers: &[BrokerId]) -> Vec<(usize, usize)> {
     let is_cut = |one: BrokerId, other: BrokerId| {
         let (one, other) = (ProcessId::Broker(one), ProcessId::Broker(other));
@@ -267,7 +268,7 @@ fn cuts(view: &View, brokers: &[BrokerId]) -> Vec<(usize, usize)> {
     cuts
 }
 
-/// A broken line between two boxes.
+/// Draws a failed link as a dashed line between two boxes.
 fn cut(pane: &mut Pane<'_>, y: i32, from: i32, to: i32) {
     for x in from + 1..to {
         pane.glyph(x, y, '╌', theme::fault());
@@ -277,7 +278,7 @@ fn cut(pane: &mut Pane<'_>, y: i32, from: i32, to: i32) {
     pane.glyph(i32::midpoint(from, to), y, '╳', theme::fault());
 }
 
-/// One row for each broker, where there are too many for boxes. Returns the number of rows.
+/// Draws one row per broker, for clusters that are too large for boxes. Returns the number of rows drawn.
 fn list(model: &Model, all: &[ListedServer], brokers: &[BrokerId], pane: &mut Pane<'_>) -> i32 {
     let chosen = selected(model, all).filter(|_| has_focus(model, Focus::Servers));
     let index = chosen.and_then(|server| brokers.iter().position(|broker| ProcessId::Broker(*broker) == server.process));
@@ -294,7 +295,7 @@ fn list(model: &Model, all: &[ListedServer], brokers: &[BrokerId], pane: &mut Pa
             counts.get_mut(usize::from(order)).into_iter().for_each(|count| *count += 1);
         }
         let [leads, wrong, in_sync, behind] = counts;
-        let parts = [(leads, "leads"), (in_sync, "in sync"), (behind, "behind"), (wrong, "wrong")];
+        let parts = [(leads, "leads"), (in_sync, "in sync"), (behind, "lagging"), (wrong, "stale or offline")];
         let words: Vec<String> =
             parts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{word} {count}")).collect();
         let (sign, state) = state(known).unwrap_or((' ', "up"));

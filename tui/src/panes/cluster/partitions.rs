@@ -1,4 +1,4 @@
-//! The partitions, one row each: the committed state, and the state of each replica.
+//! Draws one row per partition, with the committed state and the local state of each replica.
 
 use ratatui_core::style::Style;
 use tribunal::ids::{BrokerId, BrokerSet};
@@ -11,7 +11,7 @@ use crate::screen::model::Focus;
 use crate::screen::recording::{RecordedPartition, broker_name};
 use crate::screen::{Model, theme};
 
-/// The columns of a row.
+/// The column positions within a partition row.
 #[derive(Clone, Copy, Debug)]
 struct PartitionColumns {
     leader: i32,
@@ -92,7 +92,7 @@ fn truth(names: &Names, partition: &PartitionView, grid: PartitionColumns, all: 
     };
     all.push(ClusterPiece::new(grid.leader, grid.isr - grid.leader - 1, leader, style));
     let is_short = committed.isr.len() < committed.replicas.len();
-    // With fewer members the leader refuses acks=all requests (NOT_ENOUGH_REPLICAS).
+    // If the ISR is smaller than `min.insync.replicas`, the leader rejects acks=all requests with NOT_ENOUGH_REPLICAS.
     let is_under_min = partition.min_insync.is_some_and(|min| committed.isr.len() < usize::try_from(min).unwrap_or(usize::MAX));
     let style = match (is_under_min, is_short) {
         (true, _) => theme::fault(),
@@ -122,10 +122,10 @@ fn signed(sign: char, brokers: BrokerSet) -> String {
     brokers.iter().map(|broker| format!("{sign}{}", broker.0)).collect()
 }
 
-/// One part for each replica: in words if all fit, else as symbols.
+/// Appends one piece per replica. The pieces use words if they all fit, and symbols otherwise.
 fn beliefs(names: &Names, partition: &PartitionView, grid: PartitionColumns, all: &mut Vec<ClusterPiece>) {
     let left = grid.wall + 2;
-    // A deleted replica is shown until the metadata does not have it.
+    // A deleted replica stays visible until it is removed from the assignment in the metadata.
     let is_assigned = |broker: BrokerId| partition.committed.as_ref().is_some_and(|truth| truth.replicas.contains(&broker));
     let replicas: Vec<&ReplicaView> =
         partition.replicas.iter().filter(|replica| !replica.is_deleted || is_assigned(replica.broker)).collect();
@@ -152,7 +152,7 @@ fn beliefs(names: &Names, partition: &PartitionView, grid: PartitionColumns, all
     }
 }
 
-/// `b2 ★e1`, `b1≠★e0`, `b3 ○e1`; in words `b2 leads e1 {2,3}`.
+/// Formats a replica in short form (`b2 ★e1`, `b1≠★e0`, `b3 ○e1`) or in words (`b2 leads e1 {2,3}`).
 fn token(names: &Names, partition: &PartitionView, replica: &ReplicaView, in_words: bool) -> (String, Style) {
     let name = broker_name(names, replica.broker);
     let belief = partition.belief(replica);

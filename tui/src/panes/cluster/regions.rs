@@ -1,8 +1,8 @@
-//! The overview of a cluster with regions: its machines where they are, and the lines between the regions.
+//! The overview of a multi-region cluster. The diagram shows the processes in each region and the links between the regions.
 //!
 //! ```text
 //!  ┌─ west ✖ down ─────┐ ┌─ east ────────────┐ ┌─ north ───────────┐
-//!  │ b1 ✖ down         │ │ b3 ★ leads        │ │ k3 ★ controls     │
+//!  │ b1 ✖ down         │ │ b3 ★ leads        │ │ k3 ★ active       │
 //!  │ k1 ✖ down         │ │ b4 ○ in sync      │ │                   │
 //!  └───────────────────┘ └───────────────────┘ └───────────────────┘
 //!   west ─70ms─ east   west ─20ms─ north   east ╌╳╌ north
@@ -21,30 +21,30 @@ use super::{has_focus, selected};
 use crate::screen::model::Focus;
 use crate::screen::{Model, theme};
 
-/// A narrower box has no room for a name and a role.
+/// The minimum width of a box. A narrower box cannot hold a name and a role.
 const BOX_MIN: i32 = 18;
 const BOX_MAX: i32 = 34;
-/// The most rows of a box that the view asks for.
+/// The maximum number of rows that the view requests for a box.
 const MACHINES: usize = 8;
 
-/// Empty for a run without regions, and for one whose scenario is not known.
+/// Returns the regions of the run. The slice is empty if the run has no regions or its scenario is unknown.
 pub(super) fn of(model: &Model) -> &[Region] {
     model.recording.scenario.as_deref().map_or(&[], |scenario| &scenario.geography.regions)
 }
 
-/// The rows of the boxes and of the lines below them.
+/// Returns the number of rows needed for the boxes and the links below them.
 pub(super) fn preferred_rows(regions: &[Region]) -> usize {
     3 + regions.iter().map(|region| region.machines.len()).max().unwrap_or(0).min(MACHINES)
 }
 
-/// Returns the number of rows.
+/// Draws the regions and returns the number of rows used.
 pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) -> i32 {
     let regions = of(model);
     let count = i32::try_from(regions.len()).unwrap_or(i32::MAX).max(1);
     let columns = ((pane.width() - 2) / count - 1).min(BOX_MAX);
     let machines = regions.iter().map(|region| region.machines.len()).max().unwrap_or(0);
     let machines = i32::try_from(machines).unwrap_or(i32::MAX);
-    // A box with few rows would hide machines that one row for each region has room for.
+    // A short box would hide some processes, so use one row per region when the pane is small.
     let rows = if columns >= BOX_MIN && pane.height() - 3 >= machines.min(4) {
         let rows = machines.min(pane.height() - 3) + 2;
         for (index, region) in (0..).zip(regions) {
@@ -94,7 +94,7 @@ fn region_row(model: &Model, all: &[ListedServer], region: &Region, pane: &mut P
     }
 }
 
-/// A name with the sign of what it does, and with `has_room` its word. Returns the number of columns.
+/// Draws a process name and the symbol for its role, plus the role's label if `has_room` is set. Returns the width in columns.
 fn machine(model: &Model, all: &[ListedServer], process: ProcessId, has_room: bool, pane: &mut Pane<'_>) -> i32 {
     let is_chosen = has_focus(model, Focus::Servers) && selected(model, all).is_some_and(|server| server.process == process);
     pane.glyph(0, 0, if is_chosen { '▶' } else { ' ' }, theme::leader());
@@ -109,7 +109,8 @@ fn machine(model: &Model, all: &[ListedServer], process: ProcessId, has_room: bo
     end
 }
 
-/// That it does not run, else its role for the selected partition, else that it leads the quorum.
+/// Returns the most important status of a process. In order of priority, that is a state other than running, the role for the
+/// selected partition, or leadership of the quorum.
 fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style)> {
     if let Some((sign, word)) = state(model.view.process(process)?) {
         return Some((sign, word, if sign == '·' { theme::faint() } else { theme::fault() }));
@@ -119,14 +120,14 @@ fn doing(model: &Model, process: ProcessId) -> Option<(char, &'static str, Style
         role(model.view.partition(model.shown()?.id?)?, broker).map(|(_, sign, word, style)| (sign, word, style))
     };
     let controls = model.view.quorum_leader().is_some_and(|(leader, _)| leader == process);
-    of_partition().or(controls.then(|| ('★', "controls", theme::leader())))
+    of_partition().or(controls.then(|| ('★', "active", theme::leader())))
 }
 
-/// The round trip between each two regions, or that their line is cut. Those that are cut come first.
+/// Draws the round-trip time between each pair of regions, or a marker if the link is down. Failed links come first.
 fn lines(model: &Model, regions: &[Region], pane: &mut Pane<'_>) {
     let is_cut = |one: &Region, other: &Region| {
         let is_cut = |from: &ProcessId, to: &ProcessId| model.view.is_cut(*from, *to) || model.view.is_cut(*to, *from);
-        // Not all machines: an application may have connected after the cut.
+        // Prefer the servers as endpoints, because an external client may have connected after the link failed.
         let ends = |region: &Region| -> Vec<ProcessId> {
             let servers = region.machines.iter().filter(|machine| !matches!(machine, ProcessId::Client(_))).count();
             region.machines.iter().copied().take(servers.max(1)).collect()

@@ -1,4 +1,4 @@
-//! The Cluster view of a run in which everything changes hands.
+//! Tests the Cluster view on a run in which both the quorum leader and the partition leaders change.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::export::Format;
 use crate::screen::theme::{Colours, Look};
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update};
 
-/// The view at the first event of which `wanted` holds.
+/// Returns the model at the first event that matches `wanted`.
 fn at(wanted: impl Fn(&Event) -> bool) -> Model {
     let trace = traces::TWO_SIDES.clone();
     let step = traces::first(&trace.events, wanted).step;
@@ -50,13 +50,13 @@ fn the_overview_draws_who_leads_and_says_who_cannot_reach_whom() {
         insta::assert_snapshot!(format!("overview-{width}x{height}"), text(&model, (width, height)));
     }
     let shown = text(&model, (120, 40));
-    assert!(shown.contains("cannot reach") && shown.contains("controls the cluster"), "{shown}");
+    assert!(shown.contains("cannot reach") && shown.contains("is the active controller"), "{shown}");
     assert!(!shown.contains("epoch 1") && !shown.contains("image "), "{shown}");
     update(&mut model, ScreenMessage::SelectNext);
     assert!(text(&model, (120, 40)).contains("▶"), "{}", text(&model, (120, 40)));
     let mut later = offline();
     update(&mut later, ScreenMessage::Zoom);
-    assert!(text(&later, (120, 40)).contains("▵ behind   payments-1"), "{}", text(&later, (120, 40)));
+    assert!(text(&later, (120, 40)).contains("▵ lagging  payments-1"), "{}", text(&later, (120, 40)));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn a_broker_that_was_not_told_is_seen_to_believe_that_it_leads() {
     assert!(shown.contains("leads 0≠1"), "{shown}");
     assert!(shown.contains("leads e1 ≠"), "k1 still believes that it leads the quorum:\n{shown}");
     let large = text(&model, (140, 40));
-    assert!(large.contains("b1 still believes that it leads in e0 with the ISR {1,2,3}"), "{large}");
+    assert!(large.contains("b1 still acts as the leader in e0 with ISR {1,2,3}"), "{large}");
     update(&mut model, ScreenMessage::End);
     let end = text(&model, (140, 40));
     let above_timeline = end.split("─ Timeline").next().unwrap_or_default();

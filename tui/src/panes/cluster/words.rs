@@ -1,4 +1,5 @@
-//! The state of the cluster in sentences. One with a fault in it ends with `!`, which is not shown.
+//! Describes the state of the cluster in sentences. A sentence that reports a problem ends with a `!` marker, which is not
+//! displayed.
 
 use tribunal::ids::ProcessId;
 use tribunal::trace::view::{ProcessState, ProcessView};
@@ -6,10 +7,10 @@ use tribunal::trace::view::{ProcessState, ProcessView};
 use crate::screen::Model;
 use crate::screen::recording::broker_name;
 
-/// The most names in a sentence.
+/// The maximum number of names listed in a sentence.
 const NAMED: usize = 4;
 
-/// Who controls the cluster, who leads the selected partition, and who cannot reach whom.
+/// Returns sentences about network partitions, the leader of the selected partition and the active controller.
 pub(super) fn sentences(model: &Model) -> Vec<String> {
     let mut all = reach(model);
     all.extend(partition(model));
@@ -17,7 +18,7 @@ pub(super) fn sentences(model: &Model) -> Vec<String> {
     all
 }
 
-/// `a`, `a and b`, `a, b and c`.
+/// Joins names as `a`, `a and b` or `a, b and c`.
 fn list(names: &[String]) -> String {
     match names {
         [] => String::new(),
@@ -33,11 +34,11 @@ fn list(names: &[String]) -> String {
 fn controller(model: &Model) -> String {
     let names = &model.recording.names;
     match model.view.quorum_leader() {
-        None => "No controller leads now: no partition can get another leader.!".to_owned(),
+        None => "There is no active controller, so no partition can elect a new leader.!".to_owned(),
         Some((leader, _)) if model.view.process(leader).is_some_and(ProcessView::is_dead) => {
-            format!("{} controlled the cluster and is down: no partition can get another leader.!", names.process(leader))
+            format!("The active controller {} is down, so no partition can elect a new leader.!", names.process(leader))
         }
-        Some((leader, _)) => format!("{} controls the cluster: it decides who leads each partition.", names.process(leader)),
+        Some((leader, _)) => format!("{} is the active controller, which elects partition leaders.", names.process(leader)),
     }
 }
 
@@ -45,17 +46,17 @@ fn partition(model: &Model) -> Option<String> {
     let names = &model.recording.names;
     let shown = model.shown()?;
     let Some(partition) = shown.id.and_then(|id| model.view.partition(id)).filter(|known| known.committed.is_some()) else {
-        return Some(format!("{} is not created yet.", shown.name));
+        return Some(format!("{} has not been created yet.", shown.name));
     };
     if partition.is_deleted {
-        return Some(format!("{} is deleted.", shown.name));
+        return Some(format!("{} has been deleted.", shown.name));
     }
     let Some(leader) = partition.leader_id() else {
-        return Some(format!("{} has no leader: nobody can write or read it.!", shown.name));
+        return Some(format!("{} has no leader, so clients cannot write to it or read from it.!", shown.name));
     };
     if !model.view.is_up(leader) {
         let leader = broker_name(names, leader);
-        return Some(format!("{leader} leads {} and does not run: until another leader is elected nobody can write.!", shown.name));
+        return Some(format!("{leader} leads {} but is not running. Writes must wait for a new leader.!", shown.name));
     }
     let is_follower = |broker: &tribunal::BrokerId| *broker != leader;
     let replicas = partition.committed.as_ref().map(|committed| committed.replicas.clone()).unwrap_or_default();
@@ -64,19 +65,19 @@ fn partition(model: &Model) -> Option<String> {
     let named =
         |brokers: Vec<tribunal::BrokerId>| list(&brokers.iter().map(|broker| broker_name(names, *broker)).collect::<Vec<_>>());
     let in_sync = match in_sync.len() {
-        0 => "no other copy is in sync".to_owned(),
+        0 => "no other replica is in sync".to_owned(),
         1 => format!("{} is in sync", named(in_sync)),
         _ => format!("{} are in sync", named(in_sync)),
     };
     let leader = broker_name(names, leader);
     Some(match behind.len() {
         0 => format!("{leader} leads {}; {in_sync}.", shown.name),
-        1 => format!("{leader} leads {}; {in_sync}, {} is behind.!", shown.name, named(behind)),
-        _ => format!("{leader} leads {}; {in_sync}, {} are behind.!", shown.name, named(behind)),
+        1 => format!("{leader} leads {}; {in_sync}, and {} is lagging.!", shown.name, named(behind)),
+        _ => format!("{leader} leads {}; {in_sync}, and {} are lagging.!", shown.name, named(behind)),
     })
 }
 
-/// Who cannot reach whom. Those with the same unreachable peers are named together.
+/// Returns sentences that describe the network partitions. Processes with the same unreachable peers share a sentence.
 fn reach(model: &Model) -> Vec<String> {
     let names = |all: &[ProcessId]| -> String {
         list(&all.iter().map(|process| model.recording.names.process(*process).into_owned()).collect::<Vec<_>>())
@@ -98,7 +99,7 @@ fn reach(model: &Model) -> Vec<String> {
     let mut shown: Vec<&(Vec<ProcessId>, Vec<ProcessId>)> = Vec::new();
     for group in &groups {
         let (of, from) = group;
-        // The other side of a cut says the same.
+        // Skip the other side of a network partition, because its sentence would repeat the same information.
         let is_shown = |(others, peers): &&&(Vec<ProcessId>, Vec<ProcessId>)| {
             of.iter().all(|process| peers.contains(process)) && from.iter().all(|process| others.contains(process))
         };

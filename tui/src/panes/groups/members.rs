@@ -1,7 +1,7 @@
-//! The members of a group, one row each: the state of the consumer, and that of the coordinator.
+//! Draws one row per group member, with the consumer's own state and the coordinator's view of the member.
 
 use ratatui_core::style::Style;
-use tribunal::event::GroupState;
+use tribunal::event::{GroupState, counted};
 use tribunal::ids::{ProcessId, TopicPartition};
 use tribunal::trace::view::{ConsumerView, MemberView, ProcessState};
 use tribunal::trace::{Names, View};
@@ -11,8 +11,8 @@ use super::super::put::{Pane, width};
 use super::{GroupContext, is_dead};
 use crate::screen::theme;
 
-/// The state of a member whose own events are not in the trace.
-const OUTSIDE: &str = "application";
+/// The state label for an external client, whose events are not in the trace.
+const OUTSIDE: &str = "external";
 
 #[derive(Clone, Debug)]
 pub(super) struct MemberRow {
@@ -25,7 +25,7 @@ pub(super) struct MemberRow {
 }
 
 impl MemberRow {
-    /// Whether the state of the consumer is normal for a member of a stable group.
+    /// Returns whether the consumer's state is normal for a member of a stable group.
     pub(super) fn is_as_planned(&self) -> bool {
         self.is_quiet() || matches!(self.state.0.as_str(), "revoking" | "waiting" | "behind" | "syncing" | "rejoining")
     }
@@ -35,7 +35,7 @@ impl MemberRow {
     }
 }
 
-/// The consumers in the order of their letters, then members without a consumer.
+/// Returns the member rows. Consumers come first, ordered by their letters, followed by members that have no consumer.
 pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     let names = &ctx.model.recording.names;
     let mut left: Vec<&MemberView> = ctx.group.members.iter().collect();
@@ -48,7 +48,7 @@ pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     let mut all = Vec::new();
     for (consumer, member) in ctx.group.consumers.iter().zip(known) {
         let name = names.process(consumer.process);
-        // A consumer that has not received its member id yet.
+        // If the consumer has not received its member ID yet, match it by client ID.
         let member = member.or_else(|| {
             let is_none = consumer.member.is_none();
             take(&|member| is_none && client_of(member) == name)
@@ -59,23 +59,24 @@ pub(super) fn rows(ctx: &GroupContext<'_>, view: &View) -> Vec<MemberRow> {
     all
 }
 
-/// The client id of a member, if it is known, else the beginning of the member id.
+/// Returns a member's client ID if it is known, or the prefix of the member ID otherwise.
 fn client_of(member: &MemberView) -> &str {
     let id = member.member.as_str();
     member.client.as_ref().map_or_else(|| id.rsplit_once('-').map_or(id, |(client, _)| client), |client| client.as_str())
 }
 
-/// The process with the name of its client.
+/// Returns the process whose name matches the member's client ID.
 pub(super) fn process_of(ctx: &GroupContext<'_>, member: &MemberView) -> Option<ProcessId> {
     ctx.model.recording.names.processes().find(|(_, name)| *name == client_of(member)).map(|(process, _)| process)
 }
 
-/// Whether it is a program outside, of which only the coordinator tells. A simulated consumer is known from its subscription on.
+/// Returns whether a member is an external client, which appears only in the coordinator's events. A simulated consumer appears in
+/// the trace as soon as it subscribes.
 pub(super) fn is_outside(ctx: &GroupContext<'_>, member: &MemberView) -> bool {
     process_of(ctx, member).is_none_or(|process| ctx.group.consumer(process).is_none())
 }
 
-/// The program outside that a partition is assigned to.
+/// Returns the external client that a partition is assigned to.
 pub(super) fn outside_owner(ctx: &GroupContext<'_>, partition: TopicPartition) -> Option<ProcessId> {
     process_of(ctx, ctx.group.target_of(partition).filter(|member| is_outside(ctx, member))?)
 }
@@ -99,7 +100,7 @@ fn consumer_row(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, me
     }
 }
 
-/// A member without a consumer: it is lost, or a program outside of the simulation.
+/// Returns the row for a member without a consumer, which is either an orphaned member or an external client.
 fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
     let names = &ctx.model.recording.names;
     let process = process_of(ctx, member);
@@ -126,11 +127,11 @@ fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
 
 fn shown_id(id: &str, member: Option<&MemberView>) -> String {
     let instance = member.and_then(|member| member.instance.as_ref());
-    // The static id comes first, because the end may be cut.
+    // Put the static instance ID first, because the end of the text may be truncated.
     instance.map_or_else(|| id.to_owned(), |instance| format!("{instance}: {id}"))
 }
 
-/// The state of a member. A fault has priority over a rebalance.
+/// Returns the state label of a member. Faults take priority over rebalance states.
 fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> (String, Style) {
     let (fault, text) = (theme::fault(), theme::text());
     let word = |words: &str, style: Style| (words.to_owned(), style);
@@ -144,10 +145,10 @@ fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: O
         ProcessState::Up | ProcessState::Down(_) | ProcessState::Halted => {}
     }
     if ctx.group.coordinator.is_some_and(|coordinator| is_cut(view, consumer.process, coordinator)) {
-        return word("cut off", fault);
+        return word("unreachable", fault);
     }
     let Some(member) = member else {
-        // The coordinator has removed it. It learns that with its next heartbeat.
+        // The coordinator has removed the member. The consumer finds out from its next heartbeat response.
         return if consumer.is_in() { word("not a member ≠", fault) } else { word("not a member", theme::dim()) };
     };
     let has_to_revoke = consumer.owns.iter().any(|owned| !member.target.contains(owned));
@@ -156,7 +157,7 @@ fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: O
         _ if consumer.member.is_none() => word("joining", text),
         Some(GroupState::PreparingRebalance) => word("rejoining", text),
         Some(GroupState::CompletingRebalance) => word("syncing", text),
-        // First, because a member gets new partitions only after it has revoked the old ones (KIP-848).
+        // Check revocation first, because a member receives new partitions only after it has revoked the old ones (KIP-848).
         _ if has_to_revoke => word("revoking", theme::leader()),
         _ if is_waiting => word("waiting", theme::leader()),
         _ if consumer.epoch != ctx.group.epoch => word("behind", theme::leader()),
@@ -168,7 +169,7 @@ fn is_cut(view: &View, one: ProcessId, other: ProcessId) -> bool {
     view.is_cut(one, other) || view.is_cut(other, one)
 }
 
-/// `orders-0,2 payments-1`, or `—`
+/// Formats a list of partitions as `orders-0,2 payments-1`, or as `—` if the list is empty.
 pub(super) fn partitions_words(partitions: &[TopicPartition], names: &Names) -> String {
     let mut words = String::new();
     let mut topic = None;
@@ -184,7 +185,7 @@ pub(super) fn partitions_words(partitions: &[TopicPartition], names: &Names) -> 
     if words.is_empty() { "—".to_owned() } else { words }
 }
 
-/// The positions of the columns.
+/// The column positions within a member row.
 struct MemberColumns {
     epoch: i32,
     current: i32,
@@ -205,8 +206,8 @@ impl MemberColumns {
     }
 }
 
-/// Draws the column names and `rows` rows. If there are more members, the last row counts the others by state. Changes since the beat
-/// before have another background.
+/// Draws the column headers and up to `rows` rows. If there are more members than rows, the last row counts the remaining members
+/// by state. Changes since the previous key event are highlighted.
 pub(super) fn draw(now: &[MemberRow], before: &[MemberRow], rows: usize, pane: &mut Pane<'_>) {
     let grid = MemberColumns::of(pane.width());
     let (current, target) = if pane.width() < 90 { ("current", "target") } else { ("current assignment", "target assignment") };
@@ -225,7 +226,7 @@ pub(super) fn draw(now: &[MemberRow], before: &[MemberRow], rows: usize, pane: &
     }
 }
 
-/// `+9 members: 3 joining, 6 stable`
+/// Summarizes the members that have no row, for example `+9 members: 3 joining, 6 stable`.
 fn others(rest: &[MemberRow]) -> String {
     let mut counts: Vec<(&MemberRow, usize)> = Vec::new();
     for shown in rest {
@@ -236,7 +237,7 @@ fn others(rest: &[MemberRow]) -> String {
     }
     counts.sort_by_key(|(shown, count)| (shown.is_quiet(), std::cmp::Reverse(*count)));
     let states: Vec<String> = counts.iter().map(|(shown, count)| format!("{count} {}", shown.state.0)).collect();
-    format!("+{} members: {}", rest.len(), states.join(", "))
+    format!("+{}: {}", counted(rest.len(), "member"), states.join(", "))
 }
 
 fn pieces(shown: &MemberRow, grid: &MemberColumns, columns: i32) -> Vec<ClusterPiece> {
@@ -253,7 +254,7 @@ fn pieces(shown: &MemberRow, grid: &MemberColumns, columns: i32) -> Vec<ClusterP
     ]
 }
 
-/// Keeps the end of a text that is too long, because `account-events-0,1` has its numbers there.
+/// Truncates long text at the start, because a list such as `account-events-0,1` ends with its partition numbers.
 fn ending(text: &str, most: i32) -> String {
     let over = usize::try_from(width(text) - most).unwrap_or(0);
     if over == 0 { text.to_owned() } else { format!("…{}", text.chars().skip(over + 1).collect::<String>()) }

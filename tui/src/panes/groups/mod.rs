@@ -1,9 +1,9 @@
-//! The Groups view: the members of a group with their current and target assignments, and for each partition its owners over time and its
-//! offsets.
+//! The Groups view. The view lists the members of a consumer group with their current and target assignments. It also shows the
+//! offsets of each partition and the partition's owners over time.
 //!
 //! ```text
 //! ─ g1 ─────────── consumer · epoch 4 · Reconciling for 96ms · coordinator b2 ─
-//!    New assignment: members first revoke partitions, then take new ones.
+//!    Members are revoking old partitions before they take over new ones.
 //!    member     epoch  current assignment  target assignment  state
 //!  A c1-1.1         4  orders-0,2          orders-0           revoking
 //!  B c2-1.1       3≠4  —                   orders-2           waiting
@@ -12,8 +12,9 @@
 //!    orders-0   A━━━━━━━━━━━━━━━━━━━╌╌╌╌╌╌╌       0s         5         6    1
 //! ```
 //!
-//! Invariant: "current" and the ownership chart are the state of the consumers, "target" and the epoch that of the coordinator; `≠` marks
-//! differences. A column of the chart shows the worst state of its time: two owners, then no owner, then one.
+//! Invariant: the current assignment and the ownership chart show the consumers' state, while the target assignment and the group
+//! epoch show the coordinator's state. `≠` marks differences between the two. Each chart column shows the worst state in its time
+//! interval: two owners is worse than no owner, which is worse than one owner.
 
 mod doing;
 mod members;
@@ -29,11 +30,11 @@ use super::put::{Pane, short_time, width};
 use super::view::{ScreenView, ViewText, cycled, moved};
 use crate::screen::{Model, ViewKind, theme};
 
-/// The letters of consumers, in the order in which they joined.
+/// The letters that identify consumers, assigned in join order.
 const LETTERS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-/// Two headings, and two rows with column names.
+/// The number of fixed rows: two headings and two rows of column headers.
 const FRAME: usize = 4;
-/// With fewer rows there is no sentence on the state of the group, unless everything else fits.
+/// The minimum height at which the group summary is always shown. A shorter pane shows the summary only if everything else fits.
 const SENTENCE_ROWS: i32 = 11;
 /// The number of zoom levels of the ownership chart.
 const SPANS: u32 = 5;
@@ -45,7 +46,7 @@ impl ScreenView for GroupsView {
         &ViewText {
             name: "Groups",
             option: "groups",
-            about: "The members of groups, their partitions, and their offsets",
+            about: "The members of each consumer group, with their assignments and offsets",
             key: "Groups: members, offsets",
             symbols: SYMBOLS,
         }
@@ -87,25 +88,26 @@ impl ScreenView for GroupsView {
 }
 
 const SYMBOLS: &[(&str, &str)] = &[
-    ("A B C", "its consumers, as letters"),
-    ("A━━", "A owns the partition, and still does"),
-    ("·", "no owner: nothing is read"),
-    ("#", "two consumers own it, by their own state"),
-    ("▼ ╌", "now, and the future"),
-    ("▶", "the partition whose logs Enter opens"),
-    ("3≠4", "the epoch of the member, and that of the group"),
-    ("≠", "differs from the state of the coordinator"),
-    ("current", "what the consumer owns, by its own state"),
-    ("target", "what the coordinator has assigned"),
-    ("idle", "the total time without an owner"),
-    ("committed", "where the next owner starts"),
-    ("position", "where its consumer is now; records between may be read twice"),
-    ("lag", "HW − committed"),
-    ("✖ ‖", "down, paused"),
+    ("A B C", "the group's consumers, each identified by a letter"),
+    ("A━━", "consumer A owns the partition during this time"),
+    ("·", "the partition has no owner, so it is not being consumed"),
+    ("#", "two consumers both claim to own the partition"),
+    ("▼ ╌", "the cursor; the future"),
+    ("▶", "the selected partition (Enter opens its logs)"),
+    ("3≠4", "the member epoch differs from the group epoch"),
+    ("≠", "differs from the coordinator's state"),
+    ("current", "the partitions that the consumer claims to own"),
+    ("target", "the partitions that the coordinator has assigned to the member"),
+    ("idle", "the total time that the partition has had no owner"),
+    ("committed", "the committed offset, where the next owner starts"),
+    ("position", "the next offset to read; uncommitted work may be reprocessed"),
+    ("lag", "the high watermark (HW) minus the committed offset"),
+    ("✖ ‖", "the consumer is down; the consumer is paused"),
     ("—", "none"),
 ];
 
-/// A group at the cursor and at the end of the run. The layout depends on the latter, so that it does not change from step to step.
+/// The state of a group at the cursor and at the end of the run. The layout is based on the final state so that it stays fixed
+/// between steps.
 struct GroupContext<'a> {
     model: &'a Model,
     group: &'a GroupView,
@@ -113,7 +115,7 @@ struct GroupContext<'a> {
 }
 
 impl GroupContext<'_> {
-    /// The letter and colour of a consumer.
+    /// Returns the letter and color that identify a consumer.
     fn sign(&self, process: ProcessId) -> (char, ratatui_core::style::Style) {
         let known = self.last.consumers.iter().map(|consumer| consumer.process);
         let outside = self.group.members.iter().filter_map(|member| members::process_of(self, member));
@@ -125,7 +127,7 @@ impl GroupContext<'_> {
     }
 }
 
-/// The rows that the view can use, of `most`.
+/// Returns the number of rows that the view can fill, given that `most` rows are available.
 #[must_use]
 pub fn preferred_rows(model: &Model, most: i32) -> i32 {
     let mut rows = 0;
@@ -139,23 +141,23 @@ pub fn preferred_rows(model: &Model, most: i32) -> i32 {
     (rows + transactions::preferred_rows(model)).clamp(8, most.max(8))
 }
 
-/// The rows that the selected group needs to show all members and partitions.
+/// Returns the number of rows that the selected group needs to show all its members and partitions.
 #[must_use]
 pub fn minimum_rows(model: &Model) -> i32 {
     in_turn(model).next().map_or(0, |last| preferred_rows_of(last) - 2) + transactions::preferred_rows(model).min(4)
 }
 
-/// The rows that a group can use: its state, all members and partitions, and the legend.
+/// Returns the number of rows needed for a group's summary, members, partitions and legend.
 fn preferred_rows_of(last: &GroupView) -> i32 {
     i32::try_from(last.consumers.len() + last.owned.len().max(1) + FRAME + 3).unwrap_or(i32::MAX / 4)
 }
 
-/// The groups from the selected one on.
+/// Returns the selected group and the groups after it.
 fn in_turn(model: &Model) -> impl Iterator<Item = &GroupView> {
     model.recording.groups.iter().skip(model.group())
 }
 
-/// Draws the selected group, the following ones that fit, and the transactions.
+/// Draws the selected group, as many of the following groups as fit, and the transactions.
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let (columns, height) = (pane.width(), pane.height());
     let preferred = transactions::preferred_rows(model);
@@ -183,12 +185,12 @@ fn draw_groups(model: &Model, pane: &mut Pane<'_>) {
     }
     if model.recording.groups.is_empty() && model.recording.transactional_ids.is_empty() {
         pane.heading(0, "Groups", "");
-        let words = "This run has no groups. Consumers without a group are in view 2, below the logs.";
+        let words = "This run has no consumer groups. Standalone consumers appear in the Logs view (press 2), below the replicas.";
         pane.prose(2, 2, pane.height() - 2, words, theme::dim());
     }
 }
 
-/// The rows that are drawn.
+/// The rows that are drawn for one group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct GroupRows {
     has_sentence: bool,
@@ -247,7 +249,8 @@ fn title(model: &Model, last: &GroupView) -> String {
     if count > 1 { format!("{} ({nth} of {count})", last.group) } else { last.group.to_string() }
 }
 
-/// `consumer · epoch 4 · Reconciling for 96ms · coordinator b2 · uniform`, shortened to fit.
+/// Formats a group's status line, such as `consumer · epoch 4 · Reconciling for 96ms · coordinator b2 · uniform`, dropping parts
+/// until it fits.
 fn standing(model: &Model, group: &GroupView, room: i32) -> String {
     let mut words = Vec::new();
     words.push(format!("{} {}", epoch_words(group.kind), group.epoch));
@@ -256,7 +259,7 @@ fn standing(model: &Model, group: &GroupView, room: i32) -> String {
         let since = model.now().since(group.since);
         words.push(if is_calm { format!("{state:?}") } else { format!("{state:?} for {}", short_time(since.0)) });
     }
-    // The sentence below repeats a problem with the coordinator, so this can be left out.
+    // The coordinator can be omitted, because the summary sentence reports any problem with it.
     let (least, state) = (words.join(" · "), words.last().cloned().unwrap_or_default());
     words.push(coordinator(model, group));
     let brief = words.join(" · ");
@@ -307,7 +310,7 @@ fn legend(pane: &mut Pane<'_>) {
     }
 }
 
-/// The selected partition of the selected group.
+/// Returns the selected partition of the selected group.
 #[must_use]
 pub fn selected(model: &Model) -> Option<tribunal::ids::TopicPartition> {
     in_turn(model).next()?.owned.get(model.row).map(|owned| owned.partition)

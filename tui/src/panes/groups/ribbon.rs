@@ -1,4 +1,4 @@
-//! The partitions of a group, one row each: the owners over time, and the offsets.
+//! Draws the ownership chart of a group. Each row shows one partition's owners over time and its offsets.
 
 use ratatui_core::style::Style;
 use tribunal::ids::{Offset, ProcessId};
@@ -9,9 +9,9 @@ use super::super::put::{Pane, short_name, short_time, width};
 use super::{GroupContext, epoch_words, members};
 use crate::screen::theme;
 
-/// The minimum and maximum width of the names, in columns.
+/// The minimum and maximum width of the partition names, in columns.
 const LEFT: (i32, i32) = (16, 26);
-/// The shortest visible time, in µs.
+/// The shortest time span that the chart can show, in microseconds.
 const LEAST_US: u64 = 10_000;
 
 /// Maps times to columns.
@@ -19,13 +19,14 @@ const LEAST_US: u64 = 10_000;
 struct TimeScale {
     from: u64,
     span: u64,
-    /// The first column.
+    /// The first column of the chart.
     left: i32,
     columns: i32,
 }
 
 impl TimeScale {
-    /// The whole run at zoom level 0, a quarter of it at each further level. Three quarters of that are past.
+    /// Chooses the visible time span. Zoom level 0 shows the whole run, and each further level shows a quarter of the previous
+    /// span. Three quarters of the span lie before the cursor.
     fn choose(ctx: &GroupContext<'_>, left: i32, right: i32) -> Self {
         let end = ctx.model.recording.end().0.max(1);
         let span = (end >> (2 * ctx.model.span)).max(LEAST_US).min(end);
@@ -33,14 +34,14 @@ impl TimeScale {
         Self { from, span, left, columns: right - left }
     }
 
-    /// The start of a column.
+    /// Returns the time at which a column starts.
     fn time(&self, column: i32) -> Instant {
         let (column, columns) = (u128::from(column.unsigned_abs()), u128::from(self.columns.max(1).unsigned_abs()));
         let part = u128::from(self.span) * column / columns;
         Instant(self.from.saturating_add(u64::try_from(part).unwrap_or(u64::MAX)))
     }
 
-    /// `None`: the time is before the first column.
+    /// Returns the column for a time, or `None` if the time is before the first column.
     fn column(&self, at: Instant) -> Option<i32> {
         let part = u128::from(at.0.checked_sub(self.from)?) * u128::from(self.columns.unsigned_abs());
         let column = part / u128::from(self.span.max(1));
@@ -84,7 +85,7 @@ impl Number {
     }
 }
 
-/// Draws the heading, the epochs, and `rows` partitions with the selected one among them.
+/// Draws the heading, the epochs and up to `rows` partitions, including the selected partition.
 pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &mut Pane<'_>) {
     let numbers = Number::fitting(pane.width());
     let right = pane.width() - 1 - numbers.iter().map(|number| number.columns()).sum::<i32>();
@@ -99,7 +100,7 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
     }
     epochs(ctx, &window, pane);
     if count == 0 {
-        pane.put(3, 2, "no partition was ever assigned", theme::dim());
+        pane.put(3, 2, "no partitions were ever assigned", theme::dim());
     }
     for (y, (index, owned)) in (2..).zip(ctx.last.owned.iter().enumerate().skip(first).take(rows)) {
         if is_first && index == chosen {
@@ -108,12 +109,12 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
         let name = ctx.model.recording.names.partition(owned.partition);
         pane.put(3, y, &short_name(&name, window.left - 4), theme::strong());
         if let Some(process) = members::outside_owner(ctx, owned.partition) {
-            // What it owned before is not known, since only the coordinator tells of it.
+            // An external client's earlier assignments are unknown, because only the coordinator reports on the client.
             let from = ctx.group.epochs.last().map_or(ctx.model.now(), |(at, _)| *at);
             let holdings = vec![Holding { process, from, end: None }];
             cells(ctx, &window, y, from, &OwnedView { partition: owned.partition, holdings }, pane);
         } else if let Some(now) = ctx.group.owned(owned.partition) {
-            // Before the first assignment a partition has no owner either, but nobody waits for one.
+            // Start at the first assignment. A partition has no owner before that, but no consumer is waiting for it either.
             let begin = ctx.group.epochs.first().map_or(ctx.model.now(), |(at, _)| *at);
             cells(ctx, &window, y, begin, now, pane);
         } else {
@@ -123,14 +124,14 @@ pub(super) fn draw(ctx: &GroupContext<'_>, is_first: bool, rows: usize, pane: &m
     }
 }
 
-/// The first column after the names.
+/// Returns the first column after the partition names.
 fn left(ctx: &GroupContext<'_>) -> i32 {
     let names = ctx.last.owned.iter().map(|owned| width(&ctx.model.recording.names.partition(owned.partition)));
     (names.max().unwrap_or(0) + 4).clamp(LEFT.0, LEFT.1)
 }
 
 fn heading(ctx: &GroupContext<'_>, window: &TimeScale, part: &str, numbers: &[Number], pane: &mut Pane<'_>) {
-    let title = if ctx.model.span == 0 { "Ownership".to_owned() } else { format!("Ownership in {}", short_time(window.span)) };
+    let title = if ctx.model.span == 0 { "Ownership".to_owned() } else { format!("Ownership over {}", short_time(window.span)) };
     pane.heading(0, &format!("{title}{part}"), "");
     let mut end = pane.width() - 1;
     for number in numbers.iter().rev() {
@@ -139,7 +140,7 @@ fn heading(ctx: &GroupContext<'_>, window: &TimeScale, part: &str, numbers: &[Nu
     }
 }
 
-/// Draws the starts of the epochs, and the cursor.
+/// Draws the start of each epoch and the cursor.
 fn epochs(ctx: &GroupContext<'_>, window: &TimeScale, pane: &mut Pane<'_>) {
     pane.put(3, 1, epoch_words(ctx.group.kind), theme::dim());
     let now = window.column(ctx.model.now());
@@ -158,7 +159,7 @@ fn epochs(ctx: &GroupContext<'_>, window: &TimeScale, pane: &mut Pane<'_>) {
     }
 }
 
-/// The owner of a partition during the time of a column.
+/// The ownership of a partition during the time interval of one column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ownership {
     None,
@@ -166,14 +167,14 @@ enum Ownership {
     Several,
 }
 
-/// Draws the owners from `begin` on.
+/// Draws the owners of a partition, starting at `begin`.
 fn cells(ctx: &GroupContext<'_>, window: &TimeScale, y: i32, begin: Instant, owned: &OwnedView, pane: &mut Pane<'_>) {
     future(ctx, window, y, pane);
     let now = window.column(ctx.model.now()).unwrap_or(-1);
     let mut last = None;
     for x in 0..=now.min(window.columns - 1) {
         let (from, end) = (window.time(x), window.time(x + 1).max(Instant(window.time(x).0.saturating_add(1))));
-        // The column of the cursor shows only the past.
+        // The cursor's column must not show anything that happens after the cursor.
         let end = end.min(Instant(ctx.model.now().0.saturating_add(1)));
         if end <= begin {
             pane.glyph(window.left + x, y, ' ', theme::text());
@@ -197,7 +198,8 @@ fn look(ctx: &GroupContext<'_>, ownership: Ownership, is_same: bool) -> (char, S
     }
 }
 
-/// The worst state during a time: several owners at once, then no owner, then one; of successive owners the last.
+/// Returns the worst ownership state in a time interval. Overlapping owners are worse than no owner, and no owner is worse than one
+/// owner. If owners follow each other without a gap, the last owner is returned.
 fn ownership(owned: &OwnedView, from: Instant, end: Instant) -> Ownership {
     let mut holdings: Vec<&Holding> = owned.holdings.iter().filter(|holding| holding.overlaps(from, end)).collect();
     let Some(last) = holdings.last().copied() else { return Ownership::None };
@@ -235,7 +237,7 @@ fn progress(ctx: &GroupContext<'_>, numbers: &[Number], y: i32, owned: &OwnedVie
     let committed = partition.and_then(|partition| partition.committed_by(&ctx.group.group));
     let reader = partition.zip(now).and_then(|(partition, now)| now.owners().filter_map(|owner| partition.reader(owner)).last());
     let high =
-        // Without a leader the highest high watermark that any replica knows is the best estimate.
+        // If there is no leader, the highest high watermark of any replica is the best estimate.
         partition.map(|partition| partition.leader().map_or_else(|| partition.committed_end(), |leader| leader.high_watermark));
     let number = |offset: Option<Offset>| offset.map_or_else(|| "-".to_owned(), |offset| offset.to_string());
     let mut end = pane.width() - 1;
@@ -250,7 +252,7 @@ fn progress(ctx: &GroupContext<'_>, numbers: &[Number], y: i32, owned: &OwnedVie
             Number::Position => (number(reader.map(|reader| reader.position)), theme::client()),
             Number::HighWatermark => (number(high), theme::leader()),
             Number::Lag => {
-                // From the committed offset, as `kafka-consumer-groups.sh` prints it.
+                // Measure lag from the committed offset, as `kafka-consumer-groups.sh` does.
                 let lag = committed.zip(high).map(|(committed, high)| high.since(committed));
                 let style = if lag == Some(0) { theme::dim() } else { theme::strong() };
                 (lag.map_or_else(|| "-".to_owned(), |lag| lag.to_string()), style)

@@ -1,4 +1,4 @@
-//! The Groups view, and the Logs view of what groups read, of a run in which members come and go.
+//! Tests the Groups and Logs views on a run in which members join and leave a group.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::export::Format;
 use crate::screen::theme::{Colours, Look};
 use crate::screen::{Model, Recording, ScreenMessage, ViewKind, frame, snapshot, update};
 
-/// The view at the first event of which `wanted` holds.
+/// Returns the model at the first event that matches `wanted`.
 fn at(wanted: impl Fn(&Event) -> bool) -> Model {
     let trace = traces::GROUPS.clone();
     let step = traces::first(&trace.events, wanted).step;
@@ -21,22 +21,23 @@ fn at(wanted: impl Fn(&Event) -> bool) -> Model {
     model
 }
 
-/// c1 gives orders-2 back, which c2 waits for.
+/// Returns the model at the step where c1 revokes orders-2, which c2 is waiting for.
 fn reconciling() -> Model {
     at(|event| matches!(event.fact, Fact::Client(ClientFact::PartitionsRevoked { .. })))
 }
 
-/// c2 has committed a part of orders-2, reads on, and is paused.
+/// Returns the model at the step where c2 is paused, after it has read past its committed offset in orders-2.
 fn paused() -> Model {
     at(|event| matches!(event.fact, Fact::World(WorldFact::ProcessPaused {})))
 }
 
-/// c1 reads orders-2 from the 12 that c2 has committed. c2 is paused and believes that it owns orders-2.
+/// Returns the model at the step where c1 starts reading orders-2 from offset 12, which c2 committed. c2 is paused and still claims
+/// to own orders-2.
 fn two_owners() -> Model {
     at(|event| matches!(event.fact, Fact::Client(ClientFact::PositionSet { offset: Offset(12), .. })))
 }
 
-/// c1 has crashed and is a member still.
+/// Returns the model at the end of the run, where c1 has crashed but is still a group member.
 fn end() -> Model {
     at(|event| matches!(event.fact, Fact::World(WorldFact::RunEnded { .. })))
 }
@@ -49,7 +50,7 @@ fn row<'a>(shown: &'a str, of: &str) -> &'a str {
     shown.lines().find(|line| line.contains(of)).unwrap_or_else(|| panic!("no row of {of}:\n{shown}"))
 }
 
-/// The row of a partition in the list of owners.
+/// Returns a partition's row in the ownership chart.
 fn owned<'a>(shown: &'a str, partition: &str) -> &'a str {
     let is_row = |line: &&str| line.trim_start_matches(['▶', ' ']).starts_with(partition);
     shown.lines().find(is_row).unwrap_or_else(|| panic!("no row of {partition}:\n{shown}"))
@@ -96,7 +97,7 @@ fn the_keys_walk_through_partitions_and_open_their_logs() {
     update(&mut model, ScreenMessage::SelectNext);
     assert!(row(&text(&model, (80, 24)), "▶").contains("orders-2"));
     update(&mut model, ScreenMessage::Zoom);
-    assert!(text(&model, (80, 24)).contains("Ownership in 975ms"), "{}", text(&model, (80, 24)));
+    assert!(text(&model, (80, 24)).contains("Ownership over 975ms"), "{}", text(&model, (80, 24)));
     update(&mut model, ScreenMessage::NextPane);
     update(&mut model, ScreenMessage::PreviousPane);
     update(&mut model, ScreenMessage::SelectNext);
@@ -135,8 +136,8 @@ fn the_lanes_show_commits_and_what_was_deleted() {
 #[test]
 fn the_state_of_the_group_is_a_sentence() {
     let sentence = |model: &Model| text(model, (80, 24)).lines().nth(2).unwrap_or_default().trim().to_owned();
-    assert_eq!(sentence(&reconciling()), "New assignment: members first revoke partitions, then take new ones.");
-    assert_eq!(sentence(&two_owners()), "c2 and c1 both believe that they own orders-2: records may be read twice.");
+    assert_eq!(sentence(&reconciling()), "Members are revoking old partitions before they take over new ones.");
+    assert_eq!(sentence(&two_owners()), "c2 and c1 both claim orders-2, so records may be processed twice.");
 }
 
 #[test]
@@ -159,5 +160,5 @@ fn no_size_panics_and_a_run_without_groups_has_a_note() {
     model.shows = ViewKind::Groups;
     update(&mut model, ScreenMessage::NextPane);
     update(&mut model, ScreenMessage::SelectNext);
-    assert!(text(&model, (80, 24)).contains("This run has no groups."));
+    assert!(text(&model, (80, 24)).contains("This run has no consumer groups."));
 }

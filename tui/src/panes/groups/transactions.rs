@@ -1,7 +1,8 @@
-//! The transactions, below the groups: the state of each transactional id, as its coordinator has committed it.
+//! Draws the transaction table below the groups. Each row shows the state that the transaction coordinator has committed for one
+//! transactional ID.
 //!
 //! ```text
-//! ─ Transactions ───────────────────────────────────────────── 2 ids, 1 open ─
+//! ─ Transactions ─────────────────────────────────────────────── 1 of 2 open ─
 //!    transactional id  state         producer epoch  time left  partitions
 //!    shop              Ongoing              7     3      2.80s  orders-0,2
 //!    shop-2            CompleteAbort        8     1          —  —
@@ -15,19 +16,20 @@ use super::super::put::{Pane, short_time};
 use super::members::partitions_words;
 use crate::screen::{Model, theme};
 
-/// The heading and the names of the columns.
+/// The number of fixed rows: the heading and the column headers.
 const FRAME: i32 = 2;
-/// The most ids with a row of their own while groups need the room.
+/// The maximum number of transactional IDs listed when the view also shows groups.
 const ROWS_BESIDE_GROUPS: usize = 6;
 
-/// The rows that the list can use. It has all ids of the run, so that the layout does not change from step to step.
+/// Returns the number of rows that the table can fill. The table counts every transactional ID in the run so that the layout stays
+/// fixed between steps.
 pub(super) fn preferred_rows(model: &Model) -> i32 {
     let ids = model.recording.transactional_ids.len();
     let shown = if model.recording.groups.is_empty() { ids } else { ids.min(ROWS_BESIDE_GROUPS) };
     if ids == 0 { 0 } else { i32::try_from(shown).unwrap_or(i32::MAX / 4).saturating_add(FRAME) }
 }
 
-/// The positions of the columns. Numbers end before theirs.
+/// The column positions within a transaction row. Numbers are right-aligned and end just before their position.
 struct TransactionColumns {
     state: i32,
     producer: i32,
@@ -60,7 +62,7 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
     let is_open = |now: &TransactionFacts| now.state == TransactionState::Ongoing || now.state.is_prepared();
     let open = model.view.transactions().filter(|(_, now)| is_open(now)).count();
-    pane.heading(0, "Transactions", &format!("{} open of {}", open, ids.len()));
+    pane.heading(0, "Transactions", &format!("{} of {} open", open, ids.len()));
     let grid = TransactionColumns::of(pane.width());
     pane.put(3, 1, if grid.state < 20 { "id" } else { "transactional id" }, theme::dim());
     pane.put(grid.state, 1, "state", theme::dim());
@@ -70,12 +72,12 @@ pub(super) fn draw(model: &Model, pane: &mut Pane<'_>) {
     if grid.has_partitions() {
         pane.put(grid.partitions, 1, "partitions", theme::dim());
     }
-    // The open ones first, if there are too many for the rows.
+    // If the IDs do not all fit, list the open transactions first.
     let mut shown: Vec<&TransactionalId> = ids.iter().collect();
     if ids.len() > rows {
         shown.sort_by_key(|id| !model.view.transaction(id).is_some_and(is_open));
     }
-    // The heading counts them too, so a single row is for an id.
+    // If only one row is available, use it for an ID, because the heading already shows the total.
     let own = if ids.len() > rows { (rows - 1).max(1) } else { ids.len() };
     for (y, id) in (FRAME..).zip(shown.iter().take(own)) {
         row(pane, y, &pieces(model, &model.view, id, &grid), &pieces(model, &model.before, id, &grid));
@@ -95,7 +97,7 @@ fn pieces(model: &Model, view: &View, id: &TransactionalId, grid: &TransactionCo
         TransactionState::PrepareCommit | TransactionState::PrepareAbort => theme::leader(),
         TransactionState::Empty | TransactionState::CompleteCommit | TransactionState::CompleteAbort => theme::dim(),
     };
-    // The time passes at every step, which is no change of the transaction.
+    // The remaining time decreases at every step, so it is not highlighted as a change to the transaction.
     let left = model.view.transaction_time_left(id).map_or_else(|| "—".to_owned(), |left| short_time(left.0));
     let right = |end: i32, columns: i32, words: &str| {
         ClusterPiece::new(end - columns, columns, format!("{words:>0$}", usize::try_from(columns).unwrap_or(0)), theme::text())

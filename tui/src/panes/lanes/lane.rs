@@ -1,4 +1,4 @@
-//! The lane of one replica: its records, log end and high watermark, and its state in words.
+//! Draws the lane of one replica, which shows its records, log end offset, high watermark and status.
 
 use ratatui_core::style::{Modifier, Style};
 use tribunal::event::PartitionFacts;
@@ -11,31 +11,31 @@ use super::{LaneContext, RIGHT};
 use crate::screen::recording::broker_name;
 use crate::screen::theme;
 
-/// The column of the sign of a replica's state, such as `★`.
+/// The column of a replica's status symbol, such as `★`.
 const MARK_COLUMN: i32 = 1;
-/// The column in which its name begins, and the words below that.
+/// The column at which a replica's name and its status text start.
 const NAME_COLUMN: i32 = 3;
-/// The label of an epoch has two columns, so one digit.
+/// The highest epoch that gets a label. A label is two columns wide, so it holds only one digit.
 const LABELLED_EPOCH_MAX: u32 = 9;
 
-/// The state of a record, from best to worst.
+/// The state of a record, ordered from best to worst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum State {
     Committed,
     Uncommitted,
-    /// A transaction's marker.
+    /// A transaction marker.
     Marker {
         is_commit: bool,
     },
     Aborted,
-    /// Its transaction is open.
+    /// The record belongs to an open transaction.
     Undecided,
     Diverged,
-    /// Removed since the beat before.
+    /// The record was removed since the previous key event.
     Removed,
 }
 
-/// Draws a lane of `rows` rows: 1, 2 or 3. The third has only the log start.
+/// Draws a lane that is 1, 2 or 3 rows high. The third row shows only the last stable offset or the log start offset.
 pub(super) fn draw(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
     name(ctx, pane, y, replica);
     if ctx.scale.pitch == 1 {
@@ -67,7 +67,7 @@ fn name(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVie
     let role = match replica.role {
         _ if replica.is_deleted => "deleted",
         Role::Offline => "offline",
-        // By the committed metadata. The words below say whether it acts as one.
+        // This role comes from the committed metadata. The status text shows whether the replica actually acts as the leader.
         _ if is_leader(ctx, replica) => "leader",
         _ if ctx.partition.committed.is_none() => "replica",
         _ if is_among(ctx, replica, |truth| truth.adding) => "joining",
@@ -78,7 +78,7 @@ fn name(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVie
     pane.put_within(x + 1, y, ctx.left - x - 1, role, theme::dim());
 }
 
-/// Whether one of the sets in the committed metadata has this replica.
+/// Returns whether the replica is in the given broker set of the committed metadata.
 fn is_among(ctx: &LaneContext<'_>, replica: &ReplicaView, set: impl Fn(&PartitionFacts) -> BrokerSet) -> bool {
     let truth = ctx.partition.committed.as_deref();
     replica.broker.0 <= BrokerSet::MAX && truth.is_some_and(|truth| set(truth).contains(replica.broker))
@@ -102,20 +102,22 @@ fn is_healthy(ctx: &LaneContext<'_>, replica: &ReplicaView) -> bool {
     let process = ProcessId::Broker(replica.broker);
     let is_up =
         ctx.model.view.process(process).is_none_or(|known| matches!(known.state, ProcessState::Up | ProcessState::NotStarted));
-    // It does not know of its successor yet, and may still acknowledge acks=1 records, which it will truncate.
+    // A stale leader does not know about the new leader yet, so it may still acknowledge acks=1 records that it will later
+    // truncate.
     let is_stale_leader = replica.leads() && !is_leader(ctx, replica);
     let is_broken = replica.role == Role::Offline || replica.is_deleted || replica.trouble.is_some();
     is_up && !is_stale_leader && !is_broken && ctx.model.view.cut_from(process).is_empty()
 }
 
-/// Whether it is cut off from all other replicas.
+/// Returns whether the replica is partitioned from all other replicas.
 fn is_cut_off(ctx: &LaneContext<'_>, replica: &ReplicaView) -> bool {
     let peers = ctx.model.view.cut_from(ProcessId::Broker(replica.broker));
     let mut others = ctx.partition.replicas.iter().filter(|other| other.broker != replica.broker);
     !peers.is_empty() && others.all(|other| peers.contains(&ProcessId::Broker(other.broker)))
 }
 
-/// `up · in ISR`, `cut off · out of ISR`, `cut from b3 · in ISR`, `down`; also a role that differs from the metadata.
+/// Returns a replica's status text, such as `up · in ISR`, `isolated · out of ISR`, `no link to b3 · in ISR` or `down`. The text
+/// also reports a role that differs from the metadata.
 fn state_words(ctx: &LaneContext<'_>, replica: &ReplicaView) -> String {
     let process = ProcessId::Broker(replica.broker);
     let known = ctx.model.view.process(process);
@@ -125,13 +127,13 @@ fn state_words(ctx: &LaneContext<'_>, replica: &ReplicaView) -> String {
         ProcessState::Halted => "halted".to_owned(),
         ProcessState::Stopped => "shut down".to_owned(),
         ProcessState::Paused => "paused".to_owned(),
-        ProcessState::Up if is_cut_off(ctx, replica) => "cut off".to_owned(),
+        ProcessState::Up if is_cut_off(ctx, replica) => "isolated".to_owned(),
         ProcessState::Up => match ctx.model.view.cut_from(process).as_slice() {
             [] => "up".to_owned(),
             peers => {
                 let names = &ctx.model.recording.names;
                 let peers: Vec<String> = peers.iter().map(|peer| names.process(*peer).into_owned()).collect();
-                format!("cut from {}", peers.join(" "))
+                format!("no link to {}", peers.join(" "))
             }
         },
     };
@@ -141,7 +143,7 @@ fn state_words(ctx: &LaneContext<'_>, replica: &ReplicaView) -> String {
     if ctx.partition.committed.is_some() {
         words.push_str(match () {
             () if ctx.partition.is_in_sync(replica.broker) => " · in ISR",
-            // Not in the ISR, but with every committed record, so it may lead (KIP-966).
+            // An ELR member is outside the ISR but has every committed record, so it can be elected leader (KIP-966).
             () if is_among(ctx, replica, |truth| truth.elr) => " · in ELR",
             () => " · out of ISR",
         });
@@ -153,9 +155,9 @@ fn state_words(ctx: &LaneContext<'_>, replica: &ReplicaView) -> String {
         words.push_str(&format!(" · {}", ctx.model.recording.names.message(trouble)));
     }
     match replica.role {
-        Role::Leader { epoch } if !is_leader(ctx, replica) => words.push_str(&format!(" · still leads {epoch}")),
+        Role::Leader { epoch } if !is_leader(ctx, replica) => words.push_str(&format!(" · stale leader {epoch}")),
         Role::None | Role::Follower { .. } if is_leader(ctx, replica) && ctx.model.view.is_up(replica.broker) => {
-            words.push_str(" · does not lead yet");
+            words.push_str(" · not leading yet");
         }
         Role::None | Role::Leader { .. } | Role::Follower { .. } | Role::Offline => {}
     }
@@ -163,7 +165,7 @@ fn state_words(ctx: &LaneContext<'_>, replica: &ReplicaView) -> String {
 }
 
 fn state(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>) -> State {
-    // First: after an unclean election a follower truncates even records below its own high watermark.
+    // Check divergence first, because after an unclean election a follower truncates even records below its own high watermark.
     if ctx.partition.is_diverged(replica.broker, cell) {
         return State::Diverged;
     }
@@ -178,7 +180,7 @@ fn state(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>) -> State
     }
 }
 
-/// The transactional records and markers that are visible: whether there is an open transaction, an aborted one, a marker.
+/// Returns whether the visible records include an open transaction, an aborted transaction and a transaction marker, in that order.
 pub(super) fn transactional_kinds(ctx: &LaneContext<'_>) -> (bool, bool, bool) {
     let scale = &ctx.scale;
     let (mut is_open, mut is_aborted, mut has_marker) = (false, false, false);
@@ -195,7 +197,7 @@ pub(super) fn transactional_kinds(ctx: &LaneContext<'_>) -> (bool, bool, bool) {
     (is_open, is_aborted, has_marker)
 }
 
-/// Whether a visible record will be truncated.
+/// Returns whether any visible record has diverged and will be truncated.
 pub(super) fn has_diverged(ctx: &LaneContext<'_>) -> bool {
     let (partition, scale) = (ctx.partition, &ctx.scale);
     partition
@@ -230,7 +232,7 @@ fn cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
             if has_epoch_label(ctx, replica, &cell, last_epoch) {
                 pane.put(x - 1, y, &format!("e{}", cell.epoch.0), style);
             } else {
-                // Adjacent records of the same kind share a background.
+                // Adjacent records in the same state share a continuous background.
                 if last_style == Some(style) {
                     pane.glyph(x - 1, y, ' ', style);
                 }
@@ -241,16 +243,19 @@ fn cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaVi
     }
 }
 
-/// Whether a record without its key is drawn as the label of its epoch, such as `e3`. `last_epoch`: that of the record before it.
+/// Returns whether a record in compact mode is drawn as an epoch label such as `e3`. `last_epoch` is the epoch of the preceding
+/// record.
 fn has_epoch_label(ctx: &LaneContext<'_>, replica: &ReplicaView, cell: &Cell<'_>, last_epoch: Option<LeaderEpoch>) -> bool {
-    // After compaction the first record that is left may not be the first of its epoch. An epoch above 0 is named all the same.
+    // After compaction, the first remaining record may not be the first record of its epoch. Label it anyway if the epoch is
+    // above 0.
     let is_first = last_epoch.is_some() || cell.offset == replica.start || cell.epoch.0 > 0;
-    // The label takes the column before the record, which the signs of the high watermark and of the log start need for themselves.
+    // The label uses the column before the record, which is also where the high watermark and log start symbols are drawn.
     let has_room = cell.offset != replica.high_watermark && (cell.offset != replica.start || replica.start == ctx.scale.from);
     last_epoch != Some(cell.epoch) && is_first && has_room && cell.epoch.0 <= LABELLED_EPOCH_MAX
 }
 
-/// A record with its key: `[k]`, `(k)`, `<k>`, `{k}`, `/k/`, `·k·`; a tombstone is `[k†`. Markers are `=C=` and `=A=`.
+/// Formats a record with its key as `[k]`, `(k)`, `<k>`, `{k}`, `/k/` or `·k·`, depending on its state. A tombstone is `[k†`, and
+/// transaction markers are `=C=` and `=A=`.
 fn with_key(ctx: &LaneContext<'_>, state: State, cell: &Cell<'_>) -> String {
     let columns = ctx.scale.key_columns();
     if let State::Marker { is_commit } = state {
@@ -275,7 +280,7 @@ fn with_key(ctx: &LaneContext<'_>, state: State, cell: &Cell<'_>) -> String {
     format!("{open}{}{key}{}{close}", blanks(free / 2), blanks(free - free / 2))
 }
 
-/// The records that were removed since the beat before, on blank cells.
+/// Draws the records that were removed since the previous key event, if their cells are blank.
 fn ghosts(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let Some(before) = ctx.before.and_then(|before| before.replica(replica.broker)) else { return };
@@ -293,7 +298,7 @@ fn ghosts(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaV
     }
 }
 
-/// The offsets without records: compacted, or expired before the log start.
+/// Draws the offsets that have no record because they were compacted or lie before the log start offset.
 fn deleted(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     if scale.per_column > 1 {
@@ -312,7 +317,7 @@ fn deleted(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Replica
     }
 }
 
-/// One column for one or more records. It shows the worst state of them.
+/// Draws the records at a width of one column. If several records share a column, the column shows their worst state.
 fn narrow_cells(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let mut worst: Option<(i32, State, u32)> = None;
@@ -341,7 +346,7 @@ fn glyph(state: State) -> char {
     }
 }
 
-/// The log end, and with keys also the replica's high watermark, between the records.
+/// Draws the log end offset between the records. If keys are shown, the replica's high watermark is drawn too.
 fn boundaries(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let scale = &ctx.scale;
     let lead = if is_leader(ctx, replica) { theme::leader() } else { theme::text() };
@@ -366,12 +371,13 @@ fn boundaries(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Repl
     }
 }
 
-/// The column in which `LEO` and `HW` begin: two blanks part them from the records.
+/// Returns the column at which the `LEO` and `HW` labels start, two spaces after the records.
 fn numbers_column(pane: &Pane<'_>) -> i32 {
     pane.width() - RIGHT + 2
 }
 
-/// At the right edge: log end offset and high watermark; in a third row the last stable offset, or else the log start.
+/// Draws the log end offset and the high watermark at the right edge. A third row shows the last stable offset or the log start
+/// offset.
 fn numbers(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replica: &ReplicaView) {
     let x = numbers_column(pane);
     if rows >= 2 {
@@ -392,7 +398,7 @@ fn numbers(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: i32, replic
     }
 }
 
-/// Below the records: what was removed since the beat before, and the log start.
+/// Draws labels below the records for the log start offset and for records removed since the previous key event.
 fn removed(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let Some(before) = ctx.before.and_then(|before| before.replica(replica.broker)) else { return };
     let mut words_at = |offset: Offset, words: &str, style: Style| {
@@ -414,7 +420,7 @@ fn removed(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Replica
     }
 }
 
-/// Below the records: the replica's high watermark, and where its log diverges from the leader's.
+/// Draws labels below the records for the replica's high watermark and for the offset where its log diverges from the leader's log.
 fn annotations(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &ReplicaView) {
     let (scale, high_watermark) = (&ctx.scale, replica.high_watermark);
     removed(ctx, pane, y, replica);
@@ -439,13 +445,14 @@ fn annotations(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, replica: &Rep
             pane.put_left_of(x, y, before, theme::dim());
         }
         let end = ctx.left + scale.boundary(replica.end);
-        // The word needs a record above its beginning, and must end before the numbers.
+        // The label must start below a record and end before the numbers.
         if end - x >= 2 && x + 1 + width(after) < numbers_column(pane) && pane.is_blank(x + 1, x + 1 + width(after), y) {
             pane.put(x + 1, y, after, theme::dim());
         }
         return;
     }
-    // A follower's own high watermark: its words stand left of the sign, else right of it, else there is the sign alone.
+    // Label a follower's own high watermark to the left of the symbol, or else to the right. If neither side has room, draw only
+    // the symbol.
     let words = format!("own HW {high_watermark} ");
     if pane.is_blank(x - width(&words) - 1, x + 1, y) {
         pane.put_left_of(x, y, &words, theme::dim());

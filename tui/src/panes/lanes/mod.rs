@@ -1,4 +1,4 @@
-//! The Logs view: the logs of all replicas of a partition, aligned by offset, so that differences are visible.
+//! The Logs view, which aligns the logs of all replicas of a partition by offset so that differences stand out.
 //!
 //! ```text
 //!  offset          0   1   2   3   4
@@ -8,9 +8,11 @@
 //!    up                      ┃                  HW 3
 //! ```
 //!
-//! Each lane shows the log and the high watermark of one replica. The line through all lanes is the leader's high watermark.
+//! Each lane shows the log and the high watermark of one replica. The vertical line through all lanes is the leader's high
+//! watermark.
 //!
-//! Invariant: high watermarks, log ends and positions are boundaries between records, and are drawn between cells.
+//! Invariant: high watermarks, log end offsets and consumer positions are boundaries between records, so they are drawn between
+//! cells.
 
 mod lane;
 pub mod readers;
@@ -34,22 +36,22 @@ use crate::screen::{Model, theme};
 use rows::Risk;
 use scale::{Scale, ScaleInput};
 
-/// The minimum width of the names at the left, in columns.
+/// The minimum width of the names on the left, in columns.
 const LEFT: i32 = 16;
-/// The width of the numbers at the right, in columns.
+/// The width of the numbers on the right, in columns.
 const RIGHT: i32 = 15;
-/// The most rows for consumers.
+/// The maximum number of consumer rows.
 const READERS: usize = 6;
-/// The most columns of a value.
+/// The maximum width of a record value, in columns.
 const VALUE: usize = 10;
-/// How many offsets before the log start are shown.
+/// The number of expired offsets shown before the log start offset.
 const EXPIRED: u64 = 2;
 
 pub(super) struct LogsView;
 
 impl ScreenView for LogsView {
     fn text(&self) -> &'static ViewText {
-        &ViewText { name: "Logs", option: "logs", about: "The logs of all replicas", key: "Logs: every replica", symbols: SYMBOLS }
+        &ViewText { name: "Logs", option: "logs", about: "The logs of all replicas of a partition, aligned by offset", key: "Logs: each replica's records", symbols: SYMBOLS }
     }
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>) {
@@ -66,59 +68,59 @@ impl ScreenView for LogsView {
 }
 
 const SYMBOLS: &[(&str, &str)] = &[
-    ("[k] ▪", "committed, as known here"),
+    ("[k] ▪", "committed on this replica"),
     ("(k) ▫", "not committed yet"),
     ("<k> <", "in an open transaction"),
-    ("{k} {", "its transaction was aborted"),
-    ("=C= =A=", "commits, aborts a transaction"),
+    ("{k} {", "in an aborted transaction"),
+    ("=C= =A=", "commit marker; abort marker"),
     ("╎", "last stable offset (LSO)"),
-    ("/k/ x", "diverged: will be truncated"),
+    ("/k/ x", "diverged, will be truncated"),
     ("·k· ·", "truncated at this step"),
     ("·", "removed by compaction"),
-    ("[k† †", "tombstone: deletes its key"),
+    ("[k† †", "tombstone (deletes its key)"),
     ("e1", "first record of an epoch"),
-    ("┃", "high watermark of the leader"),
+    ("┃", "the leader's high watermark"),
     ("║ ▴", "the replica's high watermark"),
-    ("┤ ╣ ◂", "log end (LEO); ╣ also its HW"),
-    ("├ └", "log start; a change at it"),
-    ("╌", "expired; or epoch unknown"),
+    ("┤ ╣ ◂", "log end (LEO); ╣ if HW = LEO"),
+    ("├ └", "log start; annotation"),
+    ("╌", "expired, or unknown epoch"),
     ("¦", "compacted up to here"),
-    ("✓ · ✗", "acked: kept, deleted, lost"),
-    ("‹9 9›", "more offsets on that side"),
-    ("✗9 ▼9", "violates a check; is followed"),
-    ("━▶ ‖ ▲", "reading, paused; committed"),
-    ("+2 ≤9", "more consumers; largest lag"),
-    ("lag", "committed, but not read yet"),
-    ("★ ≠ ◷", "leader, cut off, clock wrong"),
-    ("✖ ‖ ✗", "down, paused, log lost"),
-    ("at risk", "an election may lose it"),
-    ("doomed", "not in the log of the leader"),
+    ("✓ · ✗", "acked and kept; deleted; lost"),
+    ("‹9 9›", "number of offsets off screen"),
+    ("✗9 ▼9", "violation; followed record"),
+    ("━▶ ‖ ▲", "position; paused; committed"),
+    ("+2 ≤9", "more consumers; maximum lag"),
+    ("lag", "committed records not yet read"),
+    ("★ ≠ ◷", "leader; isolated; clock skew"),
+    ("✖ ‖ ✗", "down; paused; log unavailable"),
+    ("at risk", "could be lost in an election"),
+    ("doomed", "missing from the leader's log"),
 ];
 
 struct LaneContext<'a> {
     model: &'a Model,
     partition: &'a PartitionView,
-    /// The partition at the beat before, to show what was removed since.
+    /// The partition's state at the previous key event, which is used to show removed records.
     before: Option<&'a PartitionView>,
     scale: Scale,
-    /// The width of the names at the left, in columns.
+    /// The width of the names on the left, in columns.
     left: i32,
     risks: Vec<Risk>,
-    /// The offsets that violated checks are about.
+    /// The offsets that violated checks refer to.
     verdicts: Vec<Offset>,
-    /// The record that is followed, if it is one of this partition.
+    /// The followed record, if it belongs to this partition.
     followed: Option<RecordId>,
     keys: KeyFormat<'a>,
     transactions: BTreeMap<BrokerId, LogTransactions>,
 }
 
 impl LaneContext<'_> {
-    /// What a record of a replica has to do with transactions.
+    /// Returns the role that a replica's record plays in a transaction.
     fn transaction_role(&self, replica: &ReplicaView, cell: &Cell<'_>) -> Option<TransactionRole> {
         self.transactions.get(&replica.broker)?.role(cell)
     }
 
-    /// The last stable offset of a replica, if it is below its high watermark.
+    /// Returns a replica's last stable offset if that offset is below the replica's high watermark.
     fn last_stable_offset(&self, replica: &ReplicaView) -> Option<Offset> {
         let high_watermark = replica.high_watermark;
         let stable = self.transactions.get(&replica.broker)?.last_stable_offset(high_watermark);
@@ -126,30 +128,31 @@ impl LaneContext<'_> {
     }
 }
 
-/// How cells show keys.
+/// The format of the record keys shown in cells.
 #[derive(Clone, Copy)]
 struct KeyFormat<'a> {
     kind: Keys,
-    /// The common prefix of all keys, which cells leave out.
+    /// The prefix that all keys share, which cells omit.
     prefix: &'a str,
-    /// The values of all records that were sent.
+    /// The values of all records that producers sent.
     values: &'a BTreeMap<Digest, Bytes>,
 }
 
 impl KeyFormat<'_> {
-    /// A key in at most `most` characters.
+    /// Formats a key in at most `most` characters.
     fn text(self, key: &[u8], most: usize) -> String {
         self.kind.words(key.strip_prefix(self.prefix.as_bytes()).unwrap_or(key), most)
     }
 
-    /// A record as `key=value`, each cut to a readable length. `None`: it has no value, or was not sent by a producer of the run.
+    /// Formats a record as `key=value`, shortening each part to a readable length. Returns `None` if the record has no value or was
+    /// not sent by a producer in this run.
     fn with_value(self, cell: &Cell<'_>) -> Option<String> {
         let value = readable(self.values.get(&cell.digest)?, VALUE);
         Some(cell.key.map_or_else(|| value.clone(), |key| format!("{}={value}", self.text(key, self.kind.longest()))))
     }
 }
 
-/// The rows that are drawn.
+/// The rows that are drawn for one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RowPlan {
     lane_rows: i32,
@@ -167,7 +170,7 @@ impl RowPlan {
         lanes.saturating_add(others).saturating_add(i32::try_from(self.readers + self.risks).unwrap_or(0))
     }
 
-    /// As many rows as fit into `height`. The least important ones are left out first.
+    /// Chooses as many rows as fit in `height`, dropping the least important rows first.
     fn choose(height: i32, lanes: usize, readers: usize, risks: usize) -> Self {
         let full = Self {
             lane_rows: 3,
@@ -201,7 +204,8 @@ impl RowPlan {
     }
 }
 
-/// The rows that the view can use, of `most`: for the selected partition, and for others if they fit.
+/// Returns the number of rows that the view can fill, given that `most` rows are available. The count covers the selected partition
+/// and any other partitions that fit.
 #[must_use]
 pub fn preferred_rows(model: &Model, most: i32) -> i32 {
     if let Some((shown, other, before)) = both(model) {
@@ -218,16 +222,16 @@ pub fn preferred_rows(model: &Model, most: i32) -> i32 {
     rows.max(8)
 }
 
-/// The rows that one partition can use.
+/// Returns the number of rows that one partition can fill.
 fn preferred_rows_of(model: &Model, shown: &RecordedPartition) -> i32 {
     let partition = model.partition_view(shown);
-    // Rows for risks are always reserved, so that the layout does not change from step to step.
+    // Always reserve rows for records at risk so that the layout stays fixed between steps.
     let plan = RowPlan::choose(i32::MAX, 0, readers::all(&partition).len().max(shown.readers.rows), 2);
     let before = shown.id.and_then(|id| model.before.partition(id));
     RowPlan { risks: 2, ..plan }.rows(lanes(&partition, before).count())
 }
 
-/// The rows that the selected partition needs: its lanes with their state, the consumers, and the legend.
+/// Returns the number of rows that the selected partition needs for its lanes, their status text, the consumers and the legend.
 #[must_use]
 pub fn minimum_rows(model: &Model) -> i32 {
     let Some(shown) = model.shown() else { return 0 };
@@ -236,37 +240,38 @@ pub fn minimum_rows(model: &Model) -> i32 {
     if model.other.is_some() { 2 * of_one } else { of_one }
 }
 
-/// With two futures the selected partition in both: in this run, and in the original.
+/// Returns the selected partition in both the modified run and the original run, if two runs are being compared.
 fn both(model: &Model) -> Option<(&RecordedPartition, &Model, &RecordedPartition)> {
     let (shown, other) = (model.shown()?, model.other.as_deref()?);
     let before = other.recording.partitions.iter().find(|partition| partition.name == shown.name)?;
     Some((shown, other, before))
 }
 
-/// Draws the selected partition as it is in both futures at this time, the original above.
+/// Draws the selected partition in both runs at the current time, with the original run on top.
 fn draw_both(model: &Model, pane: &mut Pane<'_>) -> bool {
     let (Some((shown, other, before)), Some(fork)) = (both(model), &model.fork) else { return false };
     let (width, height) = (pane.width(), pane.height());
     let upper = preferred_rows_of(other, before).min(height / 2).max(height - preferred_rows_of(model, shown));
     let [above, below] = &fork.names;
-    // Its records and steps are those of another run.
+    // The original run is not clickable, because its records and steps do not belong to the current run.
     draw_partition(other, before, Some(above), &mut pane.part(0, 0, width, upper).with_targets(None));
     draw_partition(model, shown, Some(below), &mut pane.part(0, upper, width, height - upper));
     true
 }
 
-/// The replicas with a lane. A deleted one has a lane only at the beat that deletes it.
+/// Returns the replicas that get a lane. A deleted replica keeps its lane only at the key event that deletes it.
 fn lanes<'a>(partition: &'a PartitionView, before: Option<&'a PartitionView>) -> impl Iterator<Item = &'a ReplicaView> {
     let was_there = move |broker| before.and_then(|before| before.replica(broker)).is_some_and(|replica| !replica.is_deleted);
     partition.replicas.iter().filter(move |replica| !replica.is_deleted || was_there(replica.broker))
 }
 
-/// The partitions from the selected one on.
+/// Returns the selected partition and the partitions after it.
 fn in_turn(model: &Model) -> impl Iterator<Item = &RecordedPartition> {
     model.recording.partitions.iter().skip(model.partition())
 }
 
-/// Draws the selected partition, and the following ones that fit; with two futures the selected one in both.
+/// Draws the selected partition and as many of the following partitions as fit. When two runs are being compared, the view draws
+/// the selected partition in both runs instead.
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     if draw_both(model, pane) {
         return;
@@ -290,7 +295,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// Draws a partition. `future`: the name of the run, where there are two.
+/// Draws a partition. `future` is the name of the run when two runs are being compared.
 fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>, pane: &mut Pane<'_>) {
     let partition = &model.partition_view(shown);
     let left = (shown.readers.columns + 4).clamp(LEFT, if pane.width() < 100 { 22 } else { 30 });
@@ -302,11 +307,11 @@ fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>
     let replicas: Vec<&ReplicaView> = lanes(partition, before).collect();
     let keys = KeyFormat { kind: Keys::of(&shown.name), prefix: &shown.key_prefix, values: &model.recording.values };
     let is_selected = model.shown() == Some(shown);
-    // The window also has what was truncated at this step.
+    // The visible range also covers the records that were truncated at this step.
     let was = |replica: &&ReplicaView| before.and_then(|before| before.replica(replica.broker));
     let transactions: BTreeMap<BrokerId, LogTransactions> =
         partition.replicas.iter().map(|replica| (replica.broker, partition.transactions_of(replica))).collect();
-    // Markers have a fixed text.
+    // Transaction markers are drawn with fixed text instead of a key.
     let has_key = |replica: &ReplicaView, cell: &Cell<'_>| {
         let role = transactions.get(&replica.broker).and_then(|transactions| transactions.role(cell));
         !matches!(role, Some(TransactionRole::Marker { .. }))
@@ -351,7 +356,7 @@ fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>
     y += i32::try_from(plan.readers).unwrap_or(0);
     wall(&ctx, pane, (top, y.min(bottom)), plan.lane_rows);
     for (index, risk) in ctx.risks.iter().take(plan.risks).enumerate() {
-        // The last one may use the rows that are left.
+        // The last entry may use the remaining rows.
         let room = if index + 1 == ctx.risks.len().min(plan.risks) { (bottom - y).clamp(1, 2) } else { 1 };
         y += rows::risk(&ctx, pane, (y, room), risk);
     }
@@ -360,20 +365,20 @@ fn draw_partition(model: &Model, shown: &RecordedPartition, future: Option<&str>
     }
 }
 
-/// The acknowledged record that is lost, or would be lost first.
+/// Returns the offset of the acknowledged record that is already lost or most at risk.
 #[must_use]
 pub fn at_risk(partition: &PartitionView) -> Option<Offset> {
     rows::risks(partition).first().map(Risk::offset)
 }
 
-/// The offsets of a partition that checks violated until now are about.
+/// Returns the offsets in a partition at which a check was violated, up to the cursor.
 fn verdicts(model: &Model, shown: &RecordedPartition) -> Vec<Offset> {
     let by_now = model.recording.broken().filter(|(step, _)| *step <= model.cursor());
     let places = by_now.filter_map(|(_, finding)| finding.place);
     places.filter(|(partition, _)| Some(*partition) == shown.id).map(|(_, offset)| offset).collect()
 }
 
-/// Some expired offsets are shown, to make clear that the log had a beginning.
+/// Returns the first offset to draw. A few expired offsets are included to show that the log once started earlier.
 fn expired(start: Offset) -> Offset {
     Offset(start.0.saturating_sub(EXPIRED))
 }
@@ -416,7 +421,8 @@ fn heading(model: &Model, shown: &RecordedPartition, future: Option<&str>, pane:
     pane.heading_styled(0, &title, &right, theme::strong());
 }
 
-/// Draws the leader's high watermark through all lanes, on blank cells, but not between two words about a replica.
+/// Draws the leader's high watermark as a line through all lanes. The line uses only blank cells and skips the gaps between words
+/// in a status text.
 fn wall(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, (top, bottom): (i32, i32), lane_rows: i32) {
     let Some(leader) = ctx.partition.leader() else { return };
     if !ctx.scale.shows_boundary(leader.high_watermark) || ctx.scale.pitch == 1 {
@@ -432,7 +438,7 @@ fn wall(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, (top, bottom): (i32, i32), l
     }
 }
 
-/// The width of the longest text of a record that can be visible, in columns. All cells have this width.
+/// Returns the width of the longest record text that can be visible, in columns. All cells use this width.
 fn key_columns(
     partition: &PartitionView,
     columns: i32,

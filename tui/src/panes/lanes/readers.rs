@@ -1,12 +1,12 @@
-//! The consumers of a partition: positions and committed offsets, aligned with the lanes.
+//! Draws the positions and committed offsets of a partition's consumers, aligned with the lanes.
 //!
 //! ```text
 //!    c1 of g1     ━━━━━━━━▲━━━━▶            lag   3
 //!    g2 idle      ━━━━▲
-//!    +2 readers   ━━━━▶━━━━━▶               lag  ≤9
+//!    +2 more      ━━━━▶━━━━━▶               lag  ≤9
 //! ```
 //!
-//! Invariant: every consumer is shown. Those without a row of their own share the last one.
+//! Invariant: every consumer is shown. Consumers that do not get their own row share the last row.
 
 use tribunal::ids::Offset;
 use tribunal::trace::Names;
@@ -16,7 +16,7 @@ use super::super::put::{Pane, short_name, width};
 use super::{LaneContext, RIGHT};
 use crate::screen::theme;
 
-/// A consumer with the committed offset of its group, or a group without a consumer of this partition.
+/// A consumer with its group's committed offset, or a group that has no consumer on this partition.
 pub struct ReaderMark<'a> {
     reader: Option<&'a Reader>,
     group: Option<&'a str>,
@@ -24,7 +24,7 @@ pub struct ReaderMark<'a> {
 }
 
 impl ReaderMark<'_> {
-    /// `c1` `of g1`, `c1` `reads`, `g1` `idle`
+    /// Returns the two parts of the row label, such as `c1` and `of g1`, `c1` and `reads`, or `g1` and `idle`.
     #[must_use]
     pub fn words(&self, names: &Names) -> [String; 2] {
         match (self.reader, self.group) {
@@ -38,10 +38,11 @@ impl ReaderMark<'_> {
         self.reader.map(|reader| reader.position)
     }
 
-    /// The records between its position and the high watermark. Without a consumer the committed offset counts.
+    /// Returns the number of records between the consumer's position and the high watermark. For a group without a consumer, the
+    /// lag is measured from the committed offset.
     fn lag(&self, partition: &PartitionView) -> Option<u64> {
         let high_watermark = partition.leader()?.high_watermark;
-        // From the position, as in the consumer's metric `records-lag`.
+        // Measure lag from the position, as the consumer metric `records-lag` does.
         self.position().or(self.committed).map(|at| high_watermark.since(at))
     }
 }
@@ -60,7 +61,7 @@ pub fn all(partition: &PartitionView) -> Vec<ReaderMark<'_>> {
     readers.chain(idle).collect()
 }
 
-/// Draws one row for each consumer. If there are too many, the last row is shared.
+/// Draws one row per consumer. If there are too many consumers, the remaining consumers share the last row.
 pub(super) fn draw(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rows: usize, readings: &[ReaderMark<'_>]) {
     let own = if readings.len() > rows { rows.saturating_sub(1) } else { readings.len() };
     let (first, rest) = readings.split_at_checked(own).unwrap_or((readings, &[]));
@@ -83,12 +84,12 @@ fn one(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, reading: &ReaderMark<
     lag(pane, y, &reading.lag(ctx.partition).map_or_else(|| "?".to_owned(), |lag| lag.to_string()));
 }
 
-/// Draws a row for several consumers: their names if they fit, all marks, and the largest lag.
+/// Draws a row shared by several consumers, with their names (if they fit), all their markers and the maximum lag.
 fn shared(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, rest: &[ReaderMark<'_>]) {
     let names: Vec<String> = rest.iter().map(|reading| reading.words(&ctx.model.recording.names)[0].clone()).collect();
     let named = format!("+{} {}", rest.len(), names.join(" "));
     let room = ctx.left - 4;
-    let words = if width(&named) <= room { named } else { format!("+{} readers", rest.len()) };
+    let words = if width(&named) <= room { named } else { format!("+{} more", rest.len()) };
     pane.put_within(3, y, room, &words, theme::client());
     line(ctx, pane, y, rest);
     let worst = rest.iter().filter_map(|reading| reading.lag(ctx.partition)).max();
@@ -110,7 +111,8 @@ fn mark(ctx: &LaneContext<'_>, reader: &Reader) -> char {
     }
 }
 
-/// Draws a line to the farthest position, with marks: `▶` reading, `‖` paused, `▲` committed.
+/// Draws a line up to the farthest position, with `▶` for an active consumer, `‖` for a paused consumer and `▲` for a committed
+/// offset.
 fn line(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, readings: &[ReaderMark<'_>]) {
     let (scale, left) = (&ctx.scale, ctx.left);
     let reached = |reading: &ReaderMark<'_>| reading.position().max(reading.committed);
@@ -130,13 +132,13 @@ fn line(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32, readings: &[ReaderMa
     for reader in readings.iter().filter_map(|reading| reading.reader).filter(|reader| scale.shows_boundary(reader.position)) {
         pane.glyph(left + scale.boundary(reader.position), y, mark(ctx, reader), style);
     }
-    // A committed offset covers an equal position.
+    // If a committed offset equals a position, the committed offset's marker is drawn on top.
     for committed in readings.iter().filter_map(|reading| reading.committed).filter(|committed| scale.shows_boundary(*committed)) {
         pane.glyph(left + scale.boundary(committed), y, '▲', theme::strong());
     }
 }
 
-/// The legend for the marks that are visible.
+/// Returns the legend entries for the visible markers.
 pub(super) fn legend(ctx: &LaneContext<'_>) -> Vec<(&'static str, ratatui_core::style::Style, &'static str)> {
     let (partition, scale) = (ctx.partition, &ctx.scale);
     let mut entries = Vec::new();
@@ -145,7 +147,7 @@ pub(super) fn legend(ctx: &LaneContext<'_>) -> Vec<(&'static str, ratatui_core::
         entries.push(("·", theme::dim(), "compacted"));
     }
     if has(&|replica| replica.cleaned.is_some_and(|cleaned| scale.shows_boundary(cleaned))) {
-        entries.push(("¦", theme::dim(), "cleaned below"));
+        entries.push(("¦", theme::dim(), "cleaned to here"));
     }
     if has(&|replica| replica.cells(scale.from, scale.end).any(|cell| cell.is_tombstone)) {
         entries.push(("†", theme::text(), "tombstone"));
@@ -153,7 +155,7 @@ pub(super) fn legend(ctx: &LaneContext<'_>) -> Vec<(&'static str, ratatui_core::
     if has(&|replica| replica.start > Offset::ZERO) {
         entries.push(("╌", theme::dim(), "expired"));
     }
-    for (sign, glyph, words) in [('▶', "▶", "reading"), ('‖', "‖", "paused")] {
+    for (sign, glyph, words) in [('▶', "▶", "position"), ('‖', "‖", "paused")] {
         if partition.readers.iter().any(|reader| mark(ctx, reader) == sign) {
             entries.push((glyph, theme::client(), words));
         }

@@ -1,4 +1,4 @@
-//! The rows above and below the lanes, aligned with them: offsets, epochs, acknowledgements, records at risk, and the legend.
+//! Draws the rows above and below the lanes: offsets, epochs, acknowledgments, records at risk and the legend.
 
 use ratatui_core::style::Style;
 use tribunal::ids::{BrokerId, LeaderEpoch, Offset};
@@ -10,10 +10,10 @@ use super::{LaneContext, RIGHT};
 use crate::screen::recording::broker_name;
 use crate::screen::theme;
 
-/// How many of the last offsets are searched for acknowledged records at risk.
+/// The number of recent offsets that are searched for acknowledged records at risk.
 const RISK_OFFSETS: u64 = 4_096;
 
-/// The offsets. One that a violated check is about is marked with `✗`, that of the followed record with `▼`.
+/// Draws the offset ruler. `✗` marks an offset at which a check was violated, and `▼` marks the offset of the followed record.
 pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     let (scale, left) = (&ctx.scale, ctx.left);
     pane.put(3, y, "offset", theme::dim());
@@ -25,7 +25,7 @@ pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     if later > 0 {
         pane.put(pane.width() - RIGHT + 2, y, &format!("{later}›"), theme::faint());
     }
-    // The columns of the numbers so far.
+    // The column ranges that are already occupied by numbers.
     let mut taken: Vec<(i32, i32)> = Vec::new();
     let mut put = |x: i32, text: &str, style: Style| {
         let end = x + width(text);
@@ -44,7 +44,7 @@ pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
         put((scale.centre(*offset) - 1 - (width(&number) - 1) / 2).max(0), &format!("✗{number}"), theme::fault());
     }
     let longest = width(&scale.end.to_string()) + 1;
-    // The smallest round step whose numbers do not touch.
+    // Use the smallest round interval at which the numbers do not touch.
     let steps = [1_u64, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 50_000, 100_000, 1_000_000];
     let room = |step: u64| {
         let columns = step / scale.per_column.max(1) * u64::try_from(scale.pitch).unwrap_or(1);
@@ -52,7 +52,7 @@ pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     };
     let step = steps.into_iter().find(|step| room(*step)).unwrap_or(10_000_000);
     let mut offset = scale.from.0.div_ceil(step).saturating_mul(step);
-    // The first number may move right to stay within the lanes.
+    // The first number may shift right to stay within the lanes.
     while offset < scale.end.0 {
         let text = offset.to_string();
         put((scale.centre(Offset(offset)) - (width(&text) - 1) / 2).max(0), &text, theme::dim());
@@ -60,15 +60,16 @@ pub(super) fn ruler(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     }
 }
 
-/// Consecutive offsets of one epoch. `None`: compaction removed the records that had the epoch.
+/// A range of consecutive offsets with the same epoch. The epoch is `None` if compaction removed the records that would identify
+/// it.
 struct EpochRange {
     epoch: Option<u32>,
     from: Offset,
     end: Offset,
 }
 
-/// The epochs of the visible offsets, with those of compacted records: between two records of the same epoch all records had that
-/// epoch, and before a record of epoch 0 too.
+/// Returns the epoch ranges of the visible offsets. A compacted gap has a known epoch if the records on both sides have the same
+/// epoch, or if the record after the gap has epoch 0.
 fn runs(scale: &Scale, replica: &ReplicaView) -> Vec<EpochRange> {
     let (from, end) = (scale.from.max(replica.start), scale.end.min(replica.end));
     let mut runs: Vec<EpochRange> = Vec::new();
@@ -85,7 +86,7 @@ fn runs(scale: &Scale, replica: &ReplicaView) -> Vec<EpochRange> {
         add(Some(cell.epoch.0), cell.offset, cell.offset.next());
         (before, at) = (Some(cell.epoch), cell.offset.next());
     }
-    // The last visible offsets may be compacted: the next record after the window decides their epoch.
+    // If the last visible offsets were compacted, the first record after the visible range determines their epoch.
     let after = replica.cells(end, replica.end).next().map(|cell| cell.epoch);
     let is_known = after.is_some() && (after == before || after == Some(LeaderEpoch::ZERO));
     add(after.filter(|_| is_known).map(|epoch| epoch.0), at, end);
@@ -122,7 +123,7 @@ pub(super) fn acked(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     pane.put(3, y, "acked", theme::dim());
     let mut put = |offset: Offset, is_kept: bool| {
         let (glyph, style) = match is_kept {
-            // Retention and compaction may delete an acknowledged record.
+            // Retention and compaction are allowed to delete acknowledged records.
             true if is_expired(partition, offset) => ('·', theme::dim()),
             true => ('✓', theme::text().fg(theme::GOOD)),
             false => ('✗', theme::fault()),
@@ -144,18 +145,18 @@ pub(super) fn acked(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     }
 }
 
-/// Whether retention or compaction deleted a record from the leader's log.
+/// Returns whether retention or compaction deleted a record from the leader's log.
 fn is_expired(partition: &PartitionView, offset: Offset) -> bool {
     partition.authority().map_or_else(|| partition.is_forgotten(offset), |leader| leader.cell(offset).is_none())
 }
 
-/// An acknowledged record that is lost, or may be.
+/// An acknowledged record that is lost or at risk of being lost.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Risk {
     offset: Offset,
     acked: Acked,
     is_lost: bool,
-    /// There are copies, but the leader's log has another record at this offset.
+    /// Whether the record still exists on some replica although the leader's log has a different record at this offset.
     is_doomed: bool,
     holders: Vec<BrokerId>,
 }
@@ -166,8 +167,8 @@ impl Risk {
     }
 }
 
-/// The acknowledged records that no log has, and those that a member of the ISR does not have, so that an election may lose them. The
-/// worst first.
+/// Returns the acknowledged records that are lost or at risk, worst first. A record is lost if no replica has it. A record is at
+/// risk if an ISR member lacks it, because an election could then lose it.
 pub(super) fn risks(partition: &PartitionView) -> Vec<Risk> {
     let start = partition.leader().map_or_else(|| partition.start(), |leader| leader.start);
     let last = partition.acked.last().map_or(Offset::ZERO, |(offset, _)| offset);
@@ -181,7 +182,7 @@ pub(super) fn risks(partition: &PartitionView) -> Vec<Risk> {
             let is_doomed = !holders.is_empty() && !partition.is_kept(offset, acked.digest);
             Risk { offset, acked: acked.clone(), is_lost: holders.is_empty(), is_doomed, holders }
         })
-        // A record in all logs of the ISR survives an election.
+        // A record that every ISR member has will survive an election.
         .filter(|risk| !partition.is_forgotten(risk.offset))
         .filter(|risk| risk.is_lost || !in_sync.iter().all(|member| risk.holders.contains(&member)) || in_sync.is_empty())
         .collect();
@@ -189,14 +190,14 @@ pub(super) fn risks(partition: &PartitionView) -> Vec<Risk> {
     risks
 }
 
-/// Draws a record at risk, from a row on, in at most so many. Returns the number of rows.
+/// Draws a record at risk, starting at row `y` and using at most `rows` rows. Returns the number of rows used.
 pub(super) fn risk(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, (y, rows): (i32, i32), risk: &Risk) -> i32 {
     let names = &ctx.model.recording.names;
     let key = risk.acked.key.as_ref().map_or_else(String::new, |key| format!(" ({})", ctx.keys.kind.words(key, 12)));
     let producer = names.process(risk.acked.producer);
-    let record = format!("record {}{key}, acked to {producer} at {}", risk.offset, risk.acked.step);
+    let record = format!("offset {}{key}, acked to {producer} at {}", risk.offset, risk.acked.step);
     let where_it_is = match risk.holders.as_slice() {
-        [] => "no copy left".to_owned(),
+        [] => "no replica has it".to_owned(),
         holders => {
             let list: Vec<String> = holders.iter().map(|broker| broker_name(names, *broker)).collect();
             let only = if holders.len() == 1 { " only" } else { "" };
@@ -249,7 +250,7 @@ pub(super) fn legend(ctx: &LaneContext<'_>, pane: &mut Pane<'_>, y: i32) {
     } else {
         entries.extend([("▴", theme::text(), "replica's HW"), ("◂", theme::text(), "log end")]);
     }
-    // Rare symbols come first.
+    // Put the rare symbols first.
     let mut entries = [super::readers::legend(ctx), entries].concat();
     entries.dedup();
     let mut x = 3;

@@ -1,6 +1,7 @@
-//! The scale of all lanes of a partition: the visible offsets, and their columns.
+//! The horizontal scale that all lanes of a partition share. The scale determines the visible offsets and their columns.
 //!
-//! A boundary (high watermark, log end, position) is the *next* offset. It is drawn in the column before that offset's cell.
+//! A boundary, such as a high watermark, log end offset or consumer position, is the offset of the *next* record. The boundary is
+//! drawn in the column before that offset's cell.
 //!
 //! Invariant: an offset has the same column in every lane.
 
@@ -13,21 +14,21 @@ use crate::screen::model::Zoom;
 pub struct Scale {
     /// The first visible offset.
     pub from: Offset,
-    /// The end of the visible offsets, excluded.
+    /// The end of the visible offset range (exclusive).
     pub end: Offset,
-    /// The columns of a record, with the one before it for a boundary. 1: there is no column for a boundary.
+    /// The number of columns per record, including the preceding boundary column. A pitch of 1 leaves no column for boundaries.
     pub pitch: i32,
-    /// Records that share a column; more than 1 only with a pitch of 1.
+    /// The number of records that share a column. The value exceeds 1 only if the pitch is 1.
     pub per_column: u64,
-    /// Whether cells have room for values beside the keys.
+    /// Whether the cells are wide enough to show values next to the keys.
     pub has_values: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct ScaleInput {
-    /// The first offset.
+    /// The first offset that can be shown.
     pub start: Offset,
-    /// The end of the longest log.
+    /// The log end offset of the longest log.
     pub end: Offset,
     /// The width of the longest key, in columns.
     pub key_columns: i32,
@@ -36,13 +37,13 @@ pub struct ScaleInput {
     /// The width of the lanes, in columns.
     pub columns: i32,
     pub zoom: Zoom,
-    /// An offset that has to be visible. `None`: the log end.
+    /// An offset that must be visible, or `None` to show the end of the log.
     pub around: Option<Offset>,
-    /// How far the window is scrolled from there, in offsets.
+    /// The distance that the user has scrolled from `around`, in offsets.
     pub scroll: i64,
 }
 
-/// The columns of a record with its key: boundary, bracket, key, bracket.
+/// Returns the width of a record drawn with its key, including the boundary column and two brackets.
 fn with_keys(key_columns: i32) -> i32 {
     key_columns.max(1) + 3
 }
@@ -67,28 +68,29 @@ impl Scale {
         let from = if span < seen {
             input.start
         } else {
-            // The window ends two offsets after the log end.
+            // The visible range ends two offsets after the log end offset.
             let follows = Offset(input.end.0.saturating_add(2).saturating_sub(seen));
-            // A third of the window is before the offset that has to be visible.
+            // One third of the visible range lies before the offset that must be visible.
             let from = input.around.map_or(follows, |offset| Offset(offset.0.saturating_sub(seen / 3)));
             Offset(from.0.saturating_add_signed(input.scroll)).min(follows).max(input.start)
         };
         Self { from, end: Offset(from.0.saturating_add(seen)), pitch, per_column, has_values }
     }
 
-    /// Whether an offset is visible.
+    /// Returns whether an offset is visible.
     #[must_use]
     pub fn shows(&self, offset: Offset) -> bool {
         offset >= self.from && offset < self.end
     }
 
-    /// Whether the boundary before an offset is visible, also that after the last visible offset.
+    /// Returns whether the boundary before an offset is visible. The boundary after the last visible offset also counts as visible.
     #[must_use]
     pub fn shows_boundary(&self, offset: Offset) -> bool {
         offset >= self.from && offset <= self.end
     }
 
-    /// The column of the boundary before an offset, from the left edge of the lanes. An invisible one is at the nearest edge.
+    /// Returns the column of the boundary before an offset, relative to the left edge of the lanes. An offset outside the visible
+    /// range maps to the nearest edge.
     #[must_use]
     pub fn boundary(&self, offset: Offset) -> i32 {
         let offset = offset.clamp(self.from, self.end);
@@ -96,13 +98,13 @@ impl Scale {
         i32::try_from(columns).unwrap_or(i32::MAX).saturating_mul(self.pitch)
     }
 
-    /// The first column of an offset's cell.
+    /// Returns the first column of an offset's cell.
     #[must_use]
     pub fn cell(&self, offset: Offset) -> i32 {
         self.boundary(offset) + i32::from(self.pitch > 1)
     }
 
-    /// The column in the middle of an offset's cell.
+    /// Returns the center column of an offset's cell.
     #[must_use]
     pub fn centre(&self, offset: Offset) -> i32 {
         self.cell(offset) + (self.pitch - 2).max(0) / 2
@@ -113,14 +115,14 @@ impl Scale {
         self.pitch > 2
     }
 
-    /// Columns of a key.
+    /// Returns the width available for a key, in columns.
     #[must_use]
     pub fn key_columns(&self) -> i32 {
         self.pitch - 3
     }
 }
 
-/// How many records fit, with room for the boundary after the last.
+/// Returns the number of records that fit, leaving room for the boundary after the last record.
 fn records(columns: i32, pitch: i32) -> u64 {
     u64::try_from((columns - 1) / pitch.max(1)).unwrap_or(0)
 }

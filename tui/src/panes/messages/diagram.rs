@@ -1,9 +1,10 @@
-//! The view-model of the Messages view: which rows, lanes and messages a window around the cursor has.
+//! The view model of the Messages view, which selects the rows, lanes and messages in a window around the cursor.
 //!
-//! A row is an event, with the events that follow from it at the same process: an arrival with its effects, several sends in a row.
-//! A row is never partly before and partly after the cursor.
+//! A row holds one event and the related events in the same process, such as a message delivery with its effects or several
+//! consecutive sends. A row never spans the cursor.
 //!
-//! Invariant: a pure function of the run, the cursor and the size. Its time depends on the size of the window, not on that of the run.
+//! Invariant: the diagram is a pure function of the run, the cursor and the window size. Computing it takes time that depends on
+//! the window size, not on the length of the run.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -16,16 +17,16 @@ use tribunal::trace::Names;
 use super::index::{MessageIndex, message_at};
 use super::words::{self, WordsContext};
 
-/// A longer pause between two rows has a row of its own.
+/// The shortest gap between two rows that is shown as a separate row.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
-/// How many events are read for a row. A row with more events is divided.
+/// The number of events that are read per row. A row with more events is split.
 const EVENTS_PER_ROW: usize = 16;
-/// How many steps before the window are searched for messages that are in flight during the whole window.
+/// The number of steps before the window that are searched for messages that stay in flight throughout the window.
 const SEARCHED: usize = 256;
-/// The most columns for waiting messages on one side of a lane. Further ones share the last column.
+/// The maximum number of columns for in-flight messages on one side of a lane. Any further messages share the last column.
 const SLOTS: usize = 4;
 
-/// What a window shows.
+/// The part of a run that a diagram shows.
 #[derive(Clone, Copy)]
 pub struct DiagramWindow<'a> {
     pub events: &'a [Event],
@@ -34,12 +35,12 @@ pub struct DiagramWindow<'a> {
     pub cursor: Step,
     /// The last step that may be shown.
     pub horizon: Step,
-    /// Whether routine messages are shown, too.
+    /// Whether routine messages are included.
     pub with_routine: bool,
     pub rows: usize,
-    /// The most lanes.
+    /// The maximum number of lanes.
     pub lanes: usize,
-    /// As many lanes leave enough room for words. There are more only if more processes take part.
+    /// The number of lanes that still leaves room for labels. The diagram uses more lanes only if more processes are involved.
     pub lanes_with_room: usize,
 }
 
@@ -50,7 +51,7 @@ pub struct Diagram {
     pub flights: Vec<DiagramArrow>,
 }
 
-/// One process, or all that have no lane of their own.
+/// The lane of one process, or a lane shared by all processes that do not have their own.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProcessLane {
     Process(ProcessId),
@@ -59,49 +60,49 @@ pub enum ProcessLane {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramRow {
-    /// The first and the last event, both included. The row of a pause has those of the row after it.
+    /// The first and last events of the row (inclusive). A pause row uses the steps of the row after it.
     pub first: Step,
     pub last: Step,
     pub at: Instant,
-    /// Before, at or after the cursor.
+    /// Whether the row is before, at or after the cursor.
     pub side: Ordering,
     pub content: RowContent,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RowContent {
-    /// So much time passes between the rows.
+    /// The time that passes between two rows.
     Pause(Duration),
-    /// Messages leave or arrive, or a process changes its state.
+    /// Messages are sent or delivered, or a process changes state.
     Events(Vec<Note>),
-    /// Something is done to the world.
+    /// A simulator event, such as an injected fault.
     World(String),
 }
 
-/// What a process does by itself.
+/// An event that is local to one process.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     pub lane: usize,
     pub mark: Mark,
-    /// Alternatives, the longest first.
+    /// Alternative labels, longest first.
     pub words: Vec<String>,
 }
 
-/// A message between two lanes. Rows are indexes.
+/// A message between two lanes. The `sent` and `end` fields are row indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DiagramArrow {
     pub from: usize,
     pub to: usize,
-    /// `None`: it was sent before the window.
+    /// The row in which the message was sent, or `None` if it was sent before the window.
     pub sent: Option<usize>,
-    /// Where it arrived or was lost. `None`: after the window, or never.
+    /// The row in which the message was delivered or lost, or `None` if that happens after the window or never.
     pub end: Option<usize>,
     pub is_lost: bool,
-    /// A fault delays it.
+    /// Whether a fault delays the message.
     pub is_late: bool,
-    /// The index among the messages that wait on the same side of the lane, from the lane on.
+    /// The message's column among the in-flight messages on the same side of the lane, counted outward from the lane.
     pub slot: usize,
-    /// Alternatives, the longest first.
+    /// Alternative labels, longest first.
     pub words: Vec<String>,
 }
 
@@ -117,14 +118,14 @@ impl EventGroup<'_> {
         self.events.first().copied()
     }
 
-    /// Whether the next event of the window belongs to the row.
+    /// Returns whether the next event in the window belongs in this row.
     fn takes(&self, next: &Event, side: Ordering) -> bool {
         let (Some(first), Some(last)) = (self.events.first(), self.events.last()) else { return true };
         if side != self.side {
             return false;
         }
         if let Fact::Network(fact) = &next.fact {
-            // A message that is lost as soon as it is sent.
+            // A message that is dropped immediately shares the row in which it was sent.
             return matches!(fact, NetworkFact::MessageDropped { sent, .. } if *sent == first.step && next.step == sent.next());
         }
         let is_effect = next.trail.cause == first.step
@@ -167,7 +168,7 @@ impl<'a> DiagramWindow<'a> {
         WordsContext { events: self.events, names: self.names, names_partition: self.index.has_many_partitions() }
     }
 
-    /// The groups that fit, with the cursor in the lower half.
+    /// Returns the event groups that fit in the window, with the cursor in the lower half.
     fn groups(self) -> Vec<EventGroup<'a>> {
         let steps = self.index.steps(self.with_routine);
         let here = steps.partition_point(|step| *step < self.cursor);
@@ -180,7 +181,7 @@ impl<'a> DiagramWindow<'a> {
         let mut past: Vec<Step> = steps.get(..here).unwrap_or(&[]).iter().rev().take(read).filter(is_shown).copied().collect();
         past.reverse();
         let later = steps.get(next..).unwrap_or(&[]).iter().take(read).filter(is_shown).copied();
-        // The cursor has a row, whatever its event is.
+        // The event at the cursor always gets a row, even if it is routine.
         let all = past.into_iter().chain([self.cursor]).chain(later);
         let mut groups: Vec<EventGroup<'a>> = Vec::new();
         for event in all.filter_map(|step| event_at(self.events, step)) {
@@ -197,13 +198,13 @@ impl<'a> DiagramWindow<'a> {
         self.cut(&groups, now)
     }
 
-    /// The groups around `now` that fit, with their pauses.
+    /// Returns the groups around `now` that fit in the window, counting the pause rows between them.
     fn cut(self, groups: &[EventGroup<'a>], now: usize) -> Vec<EventGroup<'a>> {
         let at = |index: usize| groups.get(index).and_then(EventGroup::first).map_or(Instant::ZERO, |event| event.at);
-        // The rows of a group together with the pause before it.
+        // Counts the rows of a group, including the pause row before it.
         let rows = |index: usize| 1 + usize::from(index > 0 && at(index).since(at(index - 1)) >= PAUSE_MIN);
         let (mut first, mut end, mut taken) = (now, now + 1, 1);
-        // The past up to its share, then the future, then more of the past if there is room left.
+        // Fill the past up to its share of the rows, then the future, and then more of the past if rows remain.
         for (most, is_past) in [(self.rows * 3 / 5, true), (self.rows, false), (self.rows, true)] {
             loop {
                 let (has_more, cost) = if is_past { (first > 0, rows(first)) } else { (end < groups.len(), rows(end)) };
@@ -221,11 +222,12 @@ impl<'a> DiagramWindow<'a> {
         groups.get(first..end).map(<[_]>::to_vec).unwrap_or_default()
     }
 
-    /// The processes of the window, those nearest to the cursor first until all lanes are taken; then others while there is room.
+    /// Assigns lanes to the processes in the window, starting with the processes closest to the cursor. If there is room, the other
+    /// processes get lanes too.
     fn choose_lanes(self, groups: &[EventGroup<'a>]) -> Vec<ProcessLane> {
         let now = groups.iter().position(|group| group.side == Ordering::Equal).unwrap_or(0);
         let mut nearest: Vec<usize> = (0..groups.len()).collect();
-        // The future counts half: what has happened matters more.
+        // Future rows count as twice as far away, because past events matter more.
         nearest.sort_by_key(|index| if *index > now { (index - now) * 2 } else { now - index });
         let mut taking_part: Vec<ProcessId> = Vec::new();
         for event in nearest.into_iter().filter_map(|index| groups.get(index)).flat_map(|group| &group.events) {
@@ -250,7 +252,7 @@ impl<'a> DiagramWindow<'a> {
         lanes.chain((!folded.is_empty()).then_some(ProcessLane::Others(folded))).collect()
     }
 
-    /// Producers are on the left of the servers, other clients on their right.
+    /// Returns the sort position of a lane. Producers are to the left of the servers, and other clients are to the right.
     fn column(self, process: ProcessId) -> u8 {
         match process {
             ProcessId::Client(_) if self.index.is_producer(process) => 0,
@@ -261,7 +263,7 @@ impl<'a> DiagramWindow<'a> {
         }
     }
 
-    /// The process at the other end of a message.
+    /// Returns the process at the other end of a message.
     fn peer(self, event: &Event) -> Option<ProcessId> {
         match &event.fact {
             Fact::Network(
@@ -278,27 +280,27 @@ impl<'a> DiagramWindow<'a> {
         let advances =
             group.events.iter().any(|event| matches!(event.fact, Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })));
         let is_local = |event: &&&Event| match &event.fact {
-            // The arrows say what the others do.
+            // The arrows already show the other network events.
             Fact::Network(fact) => matches!(fact, NetworkFact::RequestRefused { .. }),
-            // The high watermark says the same.
+            // The high watermark update conveys the same information.
             Fact::Replica(ReplicaFact::ProduceCommitted { .. }) => !advances,
             _ => event.process != ProcessId::World,
         };
         let local: Vec<&Event> = group.events.iter().filter(is_local).copied().collect();
-        // Only the last event of a kind is put into words: a row may have hundreds.
+        // Format only the last event of each kind, because a row may hold hundreds of events.
         let kinds = local.chunk_by(|one, next| (one.process, one.fact.tag()) == (next.process, next.fact.tag()));
         let notes: Vec<Note> = kinds.filter_map(|events| self.note(events, lanes)).collect();
         let world = group.events.iter().find(|event| event.process == ProcessId::World);
         if let (Some(world), true) = (world, notes.is_empty()) {
             let words = words::event(world, self.words()).into_iter().next().unwrap_or_default();
-            // The text of a fault begins with its time, which the row has already.
+            // A fault's text starts with its time, which the row already shows.
             let words = words.strip_prefix(&format!("{} ", world.at)).unwrap_or(&words);
             return RowContent::World(format!("{} {words}", words::mark(world, self.words()).sign()));
         }
         RowContent::Events(notes)
     }
 
-    /// Events of one kind by one process.
+    /// Returns one note for a series of events of the same kind in one process.
     fn note(self, events: &[&Event], lanes: &[ProcessLane]) -> Option<Note> {
         let last = events.last()?;
         let lane = index_of(lanes, last.process)?;
@@ -355,7 +357,7 @@ impl<'a> DiagramWindow<'a> {
             .is_some_and(|event| matches!(event.fact, Fact::Network(NetworkFact::MessageDropped { .. })));
         let mut words = words::message(sent, message, self.words());
         if sending != departure {
-            words.iter_mut().for_each(|words| *words = format!("again: {words}"));
+            words.iter_mut().for_each(|words| *words = format!("duplicate {words}"));
         }
         let (from_lane, to_lane) = (index_of(lanes, event.process)?, index_of(lanes, to)?);
         let name = |lane: usize, process: ProcessId| {
@@ -387,7 +389,7 @@ fn index_of(lanes: &[ProcessLane], process: ProcessId) -> Option<usize> {
     })
 }
 
-/// Gives each message the free column that is nearest to its lane.
+/// Assigns each message to the free column that is closest to the receiver's lane.
 fn assign_slots(flights: &mut [DiagramArrow]) {
     let mut taken: BTreeMap<(usize, bool, usize), Vec<(usize, usize)>> = BTreeMap::new();
     for flight in flights {

@@ -1,9 +1,9 @@
-//! Draws a diagram: lanes from top to bottom, messages as lines between them.
+//! Draws a sequence diagram. Lanes run from top to bottom, and messages are lines between the lanes.
 //!
 //! ```text
-//! │            ●─fetch 1─╮  ║       a message leaves b2, and waits beside the lane of b3
+//! │            ●─fetch 1─╮  ║       b2 sends a message, which runs alongside the lane of b3
 //! │            │         ┊  ║
-//! │            │         ╰─▶◆ HW → 1    it arrives
+//! │            │         ╰─▶◆ HW → 1    the message arrives
 //! ```
 
 use std::cmp::Ordering;
@@ -18,20 +18,20 @@ use crate::panes::put::{Pane, distinct, short_time, shortened, width};
 use crate::panes::targets::ClickTarget;
 use crate::screen::theme;
 
-/// The column of the first lane. The times are before it.
+/// The column of the first lane. Timestamps are drawn to its left.
 const LEFT: i32 = 12;
-/// The least distance between two lanes.
+/// The minimum distance between two lanes, in columns.
 const DISTANCE_MIN: i32 = 11;
-/// With this distance most words fit between two lanes.
+/// The distance at which most labels fit between two lanes.
 const DISTANCE_WITH_ROOM: i32 = 14;
-/// The largest one: a longer line is harder to follow.
+/// The maximum distance between two lanes. Longer lines are harder to follow.
 const DISTANCE_MAX: i32 = 30;
-/// A message that was sent and has not arrived.
+/// The symbol for a message in flight.
 const WAITING: char = '┊';
-/// The least room for words at the right of the last lane.
+/// The minimum number of columns for labels to the right of the last lane.
 const RIGHT: i32 = 10;
 
-/// Where the lanes are.
+/// The horizontal positions of the lanes.
 #[derive(Clone, Copy, Debug)]
 struct LaneColumns {
     distance: i32,
@@ -48,7 +48,7 @@ impl LaneColumns {
     }
 }
 
-/// How many lanes fit, and how many with enough room for words.
+/// Returns the number of lanes that fit, and the number that fit with enough room for labels.
 #[must_use]
 pub fn lanes(pane_width: i32) -> (usize, usize) {
     let lanes = |distance: i32| usize::try_from((pane_width - LEFT - RIGHT) / distance + 1).unwrap_or(1).max(2);
@@ -58,11 +58,11 @@ pub fn lanes(pane_width: i32) -> (usize, usize) {
 pub struct DrawContext<'a> {
     pub diagram: &'a Diagram,
     pub index: &'a MessageIndex,
-    /// The partition whose leader has a heavy lane.
+    /// The partition whose leader is drawn with a thick line.
     pub partition: Option<TopicPartition>,
 }
 
-/// Draws the rows, from the top of the pane on.
+/// Draws the rows, starting at the top of the pane.
 pub fn rows(ctx: &DrawContext<'_>, pane: &mut Pane<'_>) {
     let columns = columns(ctx.diagram, pane);
     let mut last_time = String::new();
@@ -70,7 +70,7 @@ pub fn rows(ctx: &DrawContext<'_>, pane: &mut Pane<'_>) {
         time(pane, y, row, &mut last_time);
         lifelines(ctx, pane, columns, y, row);
     }
-    // Waiting messages first: a line that crosses them is on top.
+    // Draw in-flight messages first so that horizontal lines cross over them.
     for flight in &ctx.diagram.flights {
         wait(ctx.diagram, pane, columns, flight);
     }
@@ -100,7 +100,7 @@ fn columns(diagram: &Diagram, pane: &Pane<'_>) -> LaneColumns {
     LaneColumns::of(i32::try_from(diagram.lanes.len()).unwrap_or(i32::MAX), pane.width())
 }
 
-/// Draws the names of the lanes. `title` returns the sign before a name, its style, and a word after it.
+/// Draws the lane headings. `title` returns the symbol, name, status and style for a process.
 pub fn names(diagram: &Diagram, pane: &mut Pane<'_>, y: i32, title: impl Fn(ProcessId) -> LaneTitle) {
     let columns = columns(diagram, pane);
     let titles: Vec<Option<LaneTitle>> = diagram
@@ -120,7 +120,7 @@ pub fn names(diagram: &Diagram, pane: &mut Pane<'_>, y: i32, title: impl Fn(Proc
                     pane.glyph(x - 2, y, *sign, *style);
                 }
                 let end = pane.put(x, y, name, *style);
-                // The sign of the next lane stands before its name.
+                // Leave room for the next lane's symbol, which is drawn before its name.
                 let next = titles.get(index + 1).and_then(Option::as_ref).is_some_and(|next| next.sign != ' ');
                 if width(state) < room - (end - x) - i32::from(next) {
                     pane.put(end + 1, y, state, theme::dim());
@@ -160,7 +160,7 @@ fn lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LaneColumns, y
             pane.glyph(columns.lane(index), y, '│', theme::faint());
             continue;
         };
-        // A pause shows what was before it.
+        // A pause row shows the state from before the pause.
         let step = if is_pause { tribunal::Step(row.first.0.saturating_sub(1)) } else { row.last };
         if !ctx.index.is_up(*process, step) {
             continue;
@@ -172,13 +172,14 @@ fn lifelines(ctx: &DrawContext<'_>, pane: &mut Pane<'_>, columns: LaneColumns, y
     }
 }
 
-/// The column beside the target's lane where a message waits, and the direction from its sender to there.
+/// Returns the column next to the receiver's lane in which an in-flight message is drawn, and the direction from the sender to that
+/// column.
 fn path(columns: LaneColumns, flight: &DiagramArrow) -> (i32, i32) {
     let way = if flight.from < flight.to { 1 } else { -1 };
     (columns.lane(flight.to) - way * (2 + i32::try_from(flight.slot).unwrap_or(0)), way)
 }
 
-/// The style of a message in a row.
+/// Returns the style of a message in a given row.
 fn look(diagram: &Diagram, flight: &DiagramArrow, row: usize) -> Style {
     let side = diagram.rows.get(row).map_or(Ordering::Less, |row| row.side);
     let now = diagram.rows.iter().position(|row| row.side == Ordering::Equal).unwrap_or(0);
@@ -231,7 +232,7 @@ fn travel(diagram: &Diagram, pane: &mut Pane<'_>, columns: LaneColumns, flight: 
     }
 }
 
-/// The words of a message that was sent above the window, before the bend if they fit there.
+/// Draws the label of a message that was sent before the window, if the label fits before the bend.
 fn arriving_label(pane: &mut Pane<'_>, flight: &DiagramArrow, (bend, way): (i32, i32), y: i32, style: Style) {
     let fitting = flight.words.iter().find(|words| {
         let far = bend - way * (width(words) + 2);
@@ -246,7 +247,7 @@ fn arriving_label(pane: &mut Pane<'_>, flight: &DiagramArrow, (bend, way): (i32,
     }
 }
 
-/// A level line, the ends excluded on the far side. It crosses lanes visibly.
+/// Draws a horizontal line from `from` up to but not including `end`, with a crossing symbol at each lane.
 fn line_between(pane: &mut Pane<'_>, columns: LaneColumns, (from, end): (i32, i32), y: i32, line: char, style: Style) {
     let way = if from <= end { 1 } else { -1 };
     let mut x = from;
@@ -257,12 +258,12 @@ fn line_between(pane: &mut Pane<'_>, columns: LaneColumns, (from, end): (i32, i3
     }
 }
 
-/// The words of a message, beside its sender and before the next lane.
+/// Draws the label of a message between the sender and the next lane.
 fn label(pane: &mut Pane<'_>, columns: LaneColumns, flight: &DiagramArrow, y: i32, style: Style) {
     let (bend, way) = path(columns, flight);
     let from = columns.lane(flight.from);
     let next = from + way * columns.distance;
-    // The label ends before the bend, or before the next lane if the line continues after it.
+    // The label ends before the bend, or before the next lane if the line continues past that lane.
     let end = if way > 0 { bend.min(next) } else { bend.max(next) };
     let room = (end - from).abs() - 2;
     let late = if flight.is_late { "◷" } else { "" };
@@ -275,13 +276,13 @@ fn label(pane: &mut Pane<'_>, columns: LaneColumns, flight: &DiagramArrow, y: i3
     }
 }
 
-/// The first alternative that fits, else the last one, cut.
+/// Returns the first label that fits. If none fits, the last label is truncated.
 fn fitting(words: &[String], room: i32) -> String {
     let fits = words.iter().find(|words| width(words) <= room);
     fits.cloned().unwrap_or_else(|| shortened(words.last().map_or("", String::as_str), room))
 }
 
-/// What a process does by itself: a sign in its lane, and words beside it.
+/// Draws the local events of a process as a symbol in its lane with a label next to it.
 fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, notes: &[Note]) {
     let Some(mark) = notes.iter().map(|note| note.mark).max() else { return };
     let (sign, style) = match mark {
@@ -299,7 +300,7 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
     };
     let x = columns.lane(notes.first().map_or(0, |note| note.lane));
     pane.glyph(x, y, sign, style);
-    // An arrow from the right takes the first columns.
+    // An arrow that arrives from the right occupies the first columns.
     let from = (x + 2..x + columns.distance).find(|from| pane.is_blank(from - 1, from + 1, y)).unwrap_or(x + 2);
     let end = (from..pane.width()).find(|x| !pane.is_blank(*x, x + 1, y)).unwrap_or(pane.width());
     let right = end - from - i32::from(end < pane.width());
@@ -314,14 +315,14 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
     } else if let [first, .., last] = notes
         && let (Some(before), Some(after)) = (fit(&first.words, left), fit(&last.words, right))
     {
-        // One on each side: what arrived, and what follows from it.
+        // Put one note on each side of the lane: the cause on the left and its result on the right.
         pane.put_left_of(x - 1, y, &before, style);
         pane.put(from, y, &after, style);
     } else if let Some(last) = notes.last() {
-        // The last one is the result of those before it. Its words may cover the lines of messages that wait.
+        // Show only the last note, which is the result of the earlier notes. Its label may cover the lines of in-flight messages.
         let edge = pane.width();
         let mut is_free = |x: &i32| pane.is_blank(*x, x + 1, y) || pane.has(*x, y, WAITING);
-        // After the lane, or the arrow of a message, and a space.
+        // Start one space after the lane or after a message's arrow.
         let from = (x + 1..x + columns.distance).find(&mut is_free).map_or(x + columns.distance, |free| free + 1);
         let room = i32::try_from((from..edge).take_while(is_free).count()).unwrap_or(0);
         if room >= 4 {
@@ -330,7 +331,7 @@ fn state(pane: &mut Pane<'_>, columns: LaneColumns, y: i32, side: Ordering, note
     }
 }
 
-/// All texts in one: with their longest alternatives, then with their shortest.
+/// Joins the labels of all notes. Returns a long version followed by a short version.
 fn joined(notes: &[Note]) -> Vec<String> {
     if let [note] = notes {
         return note.words.clone();

@@ -1,11 +1,11 @@
-//! What the Messages view has to know of a whole run: where each message ended, and which events matter to a reader.
+//! An index of a whole run for the Messages view. The index records where each message was delivered or lost, and which events are
+//! important.
 //!
-//! A message matters if it carries records or an error, if it is the first loss after a delivery, or if a beat follows from its
-//! arrival; beats of internal topics do not count. All others are routine: heartbeats, empty fetches, requests for metadata.
+//! A message is important if it carries records or an error, if it is the first loss after a successful delivery, or if its
+//! delivery causes a key event. Key events on internal topics do not count. All other messages, such as heartbeats, empty fetches
+//! and metadata requests, are routine.
 //!
-//! Invariant: made once for a recording, so that a frame needs no search through the run.
-//!
-//! Called by: [`crate::screen::Recording`].
+//! Invariant: the index is built once per recording, so drawing a frame never searches the whole run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,11 +16,11 @@ use tribunal::ids::{ProcessId, Step, TopicId, TopicPartition};
 use tribunal::time::Duration;
 use tribunal::trace::{Names, fold};
 
-/// The longest time between an arrival and its effect. What follows later follows from a timer that the arrival has set: the last
-/// heartbeat of a broker is also the cause of its fencing.
+/// The maximum time between a delivery and its direct effect. A later effect comes from a timer that the delivery set. For example,
+/// a broker's last heartbeat is also recorded as the cause of its fencing.
 const EFFECT_MAX: Duration = Duration::from_millis(100);
 
-/// Groups of routine messages, for the heading.
+/// The categories of routine messages that the heading counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Routine {
     Heartbeat,
@@ -30,23 +30,23 @@ pub enum Routine {
 
 #[derive(Clone, Debug, Default)]
 pub struct MessageIndex {
-    /// For the step of a sending: the step at which the message arrived or was lost.
+    /// The step at which each message was delivered or lost, indexed by the step at which it was sent.
     ends: Vec<Step>,
-    /// For the step of a sending: the first step at which it is known that the message matters.
+    /// The first step at which each message is known to be important, indexed by the step at which it was sent.
     known: Vec<Step>,
-    /// The arrival of a copy, with the step that announced the copy.
+    /// Maps the delivery step of a duplicate message to the step at which the message was duplicated.
     copies: BTreeMap<Step, Step>,
-    /// The messages that a fault delays, or that have to be sent again.
+    /// The messages that a fault delays or that must be retransmitted.
     late: BTreeMap<Step, Step>,
-    /// The steps that the view shows, in order.
+    /// The steps that the view shows by default, in order.
     story: Vec<Step>,
-    /// The same with all messages.
+    /// The steps that the view shows when routine messages are included.
     all: Vec<Step>,
-    /// The sendings of routine messages, in order.
+    /// The steps at which routine messages were sent, in order.
     routine: [Vec<Step>; 3],
-    /// When a process started (true) or ended.
+    /// The steps at which each process started (`true`) or stopped (`false`).
     lives: BTreeMap<ProcessId, Vec<(Step, bool)>>,
-    /// When a broker began (true) or ceased to lead a partition, by its own state.
+    /// The steps at which each broker started (`true`) or stopped (`false`) leading a partition, according to its local state.
     leads: BTreeMap<(ProcessId, TopicPartition), Vec<(Step, bool)>>,
     producers: BTreeSet<ProcessId>,
     has_many_partitions: bool,
@@ -70,13 +70,14 @@ impl MessageIndex {
         builder.finish()
     }
 
-    /// Where the message sent at a step arrived or was lost. `None`: it did neither.
+    /// Returns the step at which the message sent at `sent` was delivered or lost, or `None` if neither happened.
     #[must_use]
     pub fn end(&self, sent: Step) -> Option<Step> {
         get(&self.ends, sent)
     }
 
-    /// The sending that belongs to an arrival or a loss. For a copy the step that announced it.
+    /// Returns the step at which a delivered or lost message was sent. For a duplicate, the result is the step at which the message
+    /// was duplicated.
     #[must_use]
     pub fn departure(&self, event: &Event) -> Option<Step> {
         match &event.fact {
@@ -97,19 +98,19 @@ impl MessageIndex {
         self.producers.contains(&process)
     }
 
-    /// Whether clients write to more than one partition, so that texts have to name it.
+    /// Returns whether clients write to more than one partition, in which case labels must name the partition.
     #[must_use]
     pub fn has_many_partitions(&self) -> bool {
         self.has_many_partitions
     }
 
-    /// The steps that the view shows, of the whole run.
+    /// Returns all steps of the run that the view shows.
     #[must_use]
     pub fn steps(&self, with_routine: bool) -> &[Step] {
         if with_routine { &self.all } else { &self.story }
     }
 
-    /// Whether it is known at `horizon` that the event matters.
+    /// Returns whether the event is known to be important as of step `horizon`.
     #[must_use]
     pub fn is_known(&self, event: &Event, horizon: Step) -> bool {
         let sent = match &event.fact {
@@ -124,20 +125,21 @@ impl MessageIndex {
         event.step <= horizon && get(&self.known, sent).is_some_and(|known| known <= horizon)
     }
 
-    /// The number of routine messages sent from the first to the last step, both included.
+    /// Returns the number of routine messages sent between `first` and `last` (inclusive).
     #[must_use]
     pub fn routine(&self, kind: Routine, first: Step, last: Step) -> usize {
         let Some(sent) = self.routine.get(kind as usize) else { return 0 };
         sent.partition_point(|step| *step <= last).saturating_sub(sent.partition_point(|step| *step < first))
     }
 
-    /// Whether a process runs after the event at a step. One without events of its own always runs.
+    /// Returns whether a process is running after the given step. A process without any start or stop events is treated as always
+    /// running.
     #[must_use]
     pub fn is_up(&self, process: ProcessId, step: Step) -> bool {
         self.lives.get(&process).is_none_or(|lives| latest(lives, step))
     }
 
-    /// Whether a broker considers itself the leader of a partition after the event at a step.
+    /// Returns whether a broker acts as the leader of a partition after the given step.
     #[must_use]
     pub fn leads(&self, process: ProcessId, partition: TopicPartition, step: Step) -> bool {
         self.leads.get(&(process, partition)).is_some_and(|leads| latest(leads, step)) && self.is_up(process, step)
@@ -153,16 +155,17 @@ fn latest(changes: &[(Step, bool)], step: Step) -> bool {
     after.checked_sub(1).and_then(|last| changes.get(last)).is_some_and(|(_, is_so)| *is_so)
 }
 
-/// One direction between two processes, for one kind of message.
+/// A sender, a receiver and a message type.
 type Direction = (ProcessId, ProcessId, ApiKey, bool);
 
 struct Builder<'a> {
     events: &'a [Event],
     internal: BTreeSet<TopicId>,
     index: MessageIndex,
-    /// The announced copies that have not arrived: the sending and the connection, with the step of the announcement.
+    /// The duplicates that have not been delivered yet. Each entry maps the original send step and the connection to the step of
+    /// the duplication.
     copies: BTreeMap<(Step, u32), Step>,
-    /// Whether the last message was lost.
+    /// Whether the last message in each direction was lost.
     lost: BTreeMap<Direction, bool>,
     partitions: BTreeSet<TopicPartition>,
 }
@@ -226,7 +229,7 @@ impl Builder<'_> {
 
     fn observe_loss(&mut self, sent: Step, at: Step) {
         let Some((direction, message)) = self.direction(sent) else { return };
-        // A cut link loses every message. The first one tells it.
+        // A failed link drops every message, so showing the first loss is enough.
         let was_lost = self.lost.insert(direction, true).unwrap_or(false);
         let is_story = message.partition != Some(TopicPartition::METADATA) && !self.is_internal(message.partition);
         if !was_lost && is_story {
@@ -246,7 +249,7 @@ impl Builder<'_> {
         }
     }
 
-    /// Whether a message matters by what it carries, or by what it answers.
+    /// Returns whether a message is important, based on its contents or on the request that it responds to.
     fn matters(&mut self, event: &Event, message: &MessageFacts) -> bool {
         let request = event.trail.origin;
         if self.is_internal(message.partition) {
@@ -261,7 +264,7 @@ impl Builder<'_> {
                 }
                 has_news
             }
-            // A fetch acknowledges what the one before has brought.
+            // A fetch request acknowledges the records that the previous fetch returned.
             (ApiKey::Fetch, false) => match event_at(self.events, event.trail.cause).map(|cause| &cause.fact) {
                 Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => message_at(self.events, *sent)
                     .is_some_and(|(_, answer)| answer.api == ApiKey::Fetch && (answer.batches > 0 || answer.diverging.is_some())),
@@ -284,7 +287,7 @@ impl Builder<'_> {
         let Some(arrival) = event_at(self.events, event.trail.cause) else { return };
         let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = &arrival.fact else { return };
         let Some((origin, message)) = message_at(self.events, *sent) else { return };
-        // A fetch is for several partitions, and the message names the first of them.
+        // A fetch covers several partitions, but the message names only the first partition.
         let is_about_data = !self.is_internal(message.partition) || fold::partition(&event.fact).is_some();
         if event.at.since(arrival.at) > EFFECT_MAX || !is_about_data {
             return;
@@ -304,7 +307,7 @@ impl Builder<'_> {
         };
         if let Some(is_up) = life {
             self.index.lives.entry(process).or_default().push((event.step, is_up));
-            // A restarted broker leads nothing until the metadata says so.
+            // A restarted broker leads no partitions until the metadata makes it a leader again.
             let led = self.index.leads.iter_mut().filter(|((broker, _), _)| *broker == process);
             led.for_each(|(_, leads)| leads.push((event.step, false)));
         }
@@ -383,7 +386,7 @@ fn kind(api: ApiKey) -> Routine {
     }
 }
 
-/// The message sent at a step, with the event of its sending.
+/// Returns the send event and the message for the given step.
 #[must_use]
 pub fn message_at(events: &[Event], sent: Step) -> Option<(&Event, &MessageFacts)> {
     let event = event_at(events, sent)?;

@@ -1,9 +1,10 @@
-//! The Messages view: processes as lanes, time downwards, messages as lines between them.
+//! The Messages view, which is a sequence diagram. Each process has a lane, time runs downward, and messages are lines between the
+//! lanes.
 //!
-//! * [`index`]: made once for a run: where messages ended, and which of them matter.
-//! * [`diagram`]: the rows, lanes and messages around the cursor, as data.
-//! * [`words`]: messages and events in two or three words.
-//! * [`draw`](mod@draw): the diagram on the screen.
+//! * [`index`] is built once per run. It records where each message was delivered or lost, and which messages are important.
+//! * [`diagram`] computes the rows, lanes and messages around the cursor.
+//! * [`words`] formats messages and events as labels of two or three words.
+//! * [`draw`](mod@draw) renders the diagram.
 
 pub mod diagram;
 mod draw;
@@ -26,9 +27,9 @@ use super::{lanes, side};
 use crate::screen::update::pause_and_move;
 use crate::screen::{Model, theme};
 
-/// From this width on the logs are beside the messages.
+/// The minimum width at which the logs are shown next to the messages.
 const WIDTH_WITH_LOGS: i32 = 140;
-/// The rows that the processes and checks need below the logs.
+/// The number of rows that the process and check lists need below the logs.
 const SIDE_ROWS: i32 = 12;
 
 pub(super) struct MessagesView;
@@ -38,8 +39,8 @@ impl ScreenView for MessagesView {
         &ViewText {
             name: "Messages",
             option: "messages",
-            about: "The requests and answers between the processes",
-            key: "Messages: requests, answers",
+            about: "A sequence diagram of the requests and responses between processes",
+            key: "Messages: requests, responses",
             symbols: SYMBOLS,
         }
     }
@@ -48,14 +49,14 @@ impl ScreenView for MessagesView {
         draw(model, pane);
     }
 
-    /// It has the logs beside it, and the processes and checks below them.
+    /// Returns `true`, because this view draws the logs, processes and checks in the side area itself.
     fn covers_side(&self) -> bool {
         true
     }
 
     fn zoom(&self, model: &mut Model) {
         model.with_routine = !model.with_routine;
-        let words = if model.with_routine { "all messages" } else { "only important messages" };
+        let words = if model.with_routine { "showing all messages" } else { "showing only important messages" };
         model.notice = Some(words.to_owned());
     }
 
@@ -68,19 +69,19 @@ impl ScreenView for MessagesView {
 }
 
 const SYMBOLS: &[(&str, &str)] = &[
-    ("●─╮ ╭─●", "a message leaves its sender"),
-    ("┊", "it is in flight"),
-    ("╰▶ ◀╯", "it arrives"),
-    ("●╌✖", "it is lost"),
-    ("◷", "a fault delays it; clock wrong"),
-    ("! …", "an error; or refused, failed"),
-    ("┃", "this broker leads, as it thinks"),
-    ("◆", "a process changes its state"),
-    ("★ ✖ ↺", "leads; crashes; works again"),
-    ("≠ ‖", "cut off, or a fault; paused"),
+    ("●─╮ ╭─●", "a message is sent"),
+    ("┊", "a message is in flight"),
+    ("╰▶ ◀╯", "a message is delivered"),
+    ("●╌✖", "a message is lost"),
+    ("◷", "a fault delays a message, or a clock is skewed"),
+    ("! …", "an error, a rejection or a failure"),
+    ("┃", "this broker acts as the partition leader"),
+    ("◆", "a process changes state"),
+    ("★ ✖ ↺", "a process becomes leader; crashes; recovers"),
+    ("≠ ‖", "a network partition or other fault; a process is paused"),
     ("⇤", "records are removed"),
-    ("3 ×", "so many of them in a row"),
-    ("+2s", "so much time passes"),
+    ("3 ×", "the number of consecutive events of the same kind"),
+    ("+2s", "the time that passes between two rows"),
     ("▶", "the cursor"),
 ];
 
@@ -127,7 +128,7 @@ fn window(model: &Model, rows: usize, (lanes, lanes_with_room): (usize, usize)) 
     }
 }
 
-/// The step of the next row, or of the one before.
+/// Returns the step of the next or previous row.
 #[must_use]
 pub fn neighbour(model: &Model, is_next: bool) -> Option<Step> {
     let diagram = window(model, 8, (8, 8)).diagram();
@@ -143,18 +144,18 @@ fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
         .iter()
         .filter(|flight| flight.sent.is_none_or(|sent| sent <= now) && flight.end.is_none_or(|end| end > now));
     let in_flight = match in_flight.count() {
-        0 => "time runs down".to_owned(),
+        0 => "time runs downward".to_owned(),
         count => format!("{count} in flight"),
     };
     let all = if model.with_routine {
-        vec![format!("{in_flight} · all messages · z: only important ones"), in_flight]
+        vec![format!("{in_flight} · all messages · z: important only"), in_flight]
     } else {
         let hidden = hidden(model, diagram);
         match hidden.is_empty() {
             true => vec![in_flight],
             false => vec![
-                format!("{in_flight} · not shown: {hidden} (z)"),
-                format!("not shown: {hidden} (z)"),
+                format!("{in_flight} · hidden: {hidden} (z)"),
+                format!("hidden: {hidden} (z)"),
                 "z: all messages".to_owned(),
             ],
         }
@@ -164,7 +165,7 @@ fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
     pane.heading(0, "Messages", right.map_or("", String::as_str));
 }
 
-/// The routine messages between the first and the last row.
+/// Summarizes the routine messages that are hidden between the first and last rows.
 fn hidden(model: &Model, diagram: &Diagram) -> String {
     let (Some(first), Some(last)) = (diagram.rows.first(), diagram.rows.last()) else { return String::new() };
     let kinds = [
@@ -194,10 +195,10 @@ fn title(model: &Model, process: ProcessId) -> LaneTitle {
         ProcessState::Stopped => ('✖', "stopped".to_owned(), theme::fault()),
         ProcessState::Paused => ('‖', "paused".to_owned(), theme::fault()),
         ProcessState::NotStarted | ProcessState::Up if is_cut_off => {
-            ('≠', if is_leader { "leader" } else { "cut off" }.to_owned(), theme::fault())
+            ('≠', if is_leader { "leader" } else { "isolated" }.to_owned(), theme::fault())
         }
         ProcessState::NotStarted | ProcessState::Up if is_leader => ('★', "leader".to_owned(), theme::leader()),
-        // The other side of a cut is marked.
+        // Only the isolated side of a network partition is marked.
         ProcessState::NotStarted | ProcessState::Up => {
             (' ', words::role(process, model.recording.messages.is_producer(process)).to_owned(), theme::strong())
         }

@@ -1,4 +1,4 @@
-//! The Messages view of recorded runs.
+//! Tests the Messages view on recorded runs.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::cmp::Ordering;
@@ -27,7 +27,7 @@ fn is_crash(event: &Event) -> bool {
     matches!(event.fact, Fact::World(WorldFact::ProcessCrashed { .. }))
 }
 
-/// The run that loses a record, at the crash of the leader.
+/// Returns the model of the run that loses a record, positioned at the leader's crash.
 fn crash() -> Model {
     let mut model = model(traces::LOST_RECORD.clone());
     model.move_to(traces::first(&traces::LOST_RECORD.events, is_crash).step);
@@ -87,7 +87,7 @@ fn nothing_after_the_horizon_can_be_seen() {
     let events = &traces::LOST_RECORD.events;
     let names = Names::of(events);
     let whole = MessageIndex::of(events, &names);
-    // Where its lane is depends on whether a client produces.
+    // A client's lane position depends on whether it is a producer, so start at the first send.
     let first = events.iter().position(|event| event.fact.name() == "SendInvoked").expect("records are sent");
     for end in first..events.len() {
         let cursor = events[end].step;
@@ -99,20 +99,21 @@ fn nothing_after_the_horizon_can_be_seen() {
     }
 }
 
-/// What a window of so many rows around the cursor shows, routine included.
+/// Returns the diagram for a window of `rows` rows around the cursor, including routine messages.
 fn diagram(events: &[Event], cursor: Step, rows: usize) -> Diagram {
     let names = Names::of(events);
     let index = MessageIndex::of(events, &names);
     DiagramWindow { with_routine: true, rows, ..window(events, &names, &index, cursor) }.diagram()
 }
 
-/// The row of a step.
+/// Returns the index of the row that contains a step.
 fn row_of(diagram: &Diagram, step: Step) -> Option<usize> {
     let has_step = |row: &DiagramRow| !matches!(row.content, RowContent::Pause(_)) && row.first <= step && step <= row.last;
     diagram.rows.iter().position(has_step)
 }
 
-/// The first message that is lost at once, or the first that is lost on its way: the steps at which it is sent and lost.
+/// Returns the steps at which the first lost message is sent and dropped. `at_once` selects a message that is dropped immediately
+/// rather than in flight.
 fn lost(events: &[Event], at_once: bool) -> (Step, Step) {
     let lost = |event: &Event| match event.fact {
         Fact::Network(NetworkFact::MessageDropped { sent, .. }) if (sent.next() == event.step) == at_once => {
@@ -143,7 +144,7 @@ fn a_message_that_is_lost_at_once_has_one_row_and_one_that_is_lost_on_its_way_ha
     assert!(sent < end, "a row is not partly in the future");
 }
 
-/// The steps of the first message that arrives twice: it is sent, its copy is sent, each of them arrives.
+/// Returns four steps for the first duplicated message: the original send, the duplication and the two deliveries.
 fn copied(events: &[Event]) -> [Step; 4] {
     let copy = traces::first(events, |event| matches!(event.fact, Fact::Network(NetworkFact::MessageDuplicated { .. })));
     let Fact::Network(NetworkFact::MessageDuplicated { sent, .. }) = copy.fact else { unreachable!() };
@@ -163,7 +164,7 @@ fn a_copy_is_a_message_of_its_own_and_a_late_one_is_marked() {
     assert_eq!(flights[0].slot + 1, flights[1].slot, "they wait side by side");
     assert!(sent < copy_sent && end < copy_end);
     assert!(flights.iter().all(|flight| flight.is_late));
-    assert_eq!(flights[1].words[0], format!("again: {}", flights[0].words[0]));
+    assert_eq!(flights[1].words[0], format!("duplicate {}", flights[0].words[0]));
 }
 
 #[test]

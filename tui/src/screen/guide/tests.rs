@@ -1,4 +1,4 @@
-//! The guided story of the lost acknowledgement, key by key.
+//! Steps through the guide of the `06-lost-ack` lesson key by key.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use proptest::prelude::*;
@@ -34,7 +34,7 @@ fn text(model: &Model, size: (u16, u16)) -> String {
     snapshot(model, size.into(), Format::Text, Look::default())
 }
 
-/// The screen at the first question.
+/// Returns the model at the first question.
 fn at_question() -> Model {
     let mut model = Model::new(recording());
     model.move_to_opening();
@@ -74,7 +74,7 @@ fn nothing_on_the_screen_tells_what_comes_after_a_question() {
             assert!(!shown.contains(later), "{shows:?} tells `{later}`:\n{shown}");
         }
     }
-    // The timeline is as long as the run.
+    // The timeline still spans the whole run.
     assert!(text(&model, (80, 24)).contains(&whole.end().to_string()));
     for way in [PressedKey::Code(KeyCode::Right), PressedKey::Char('n')] {
         press(&mut model, &[way]);
@@ -104,11 +104,11 @@ fn an_answer_is_typed_or_marked_and_a_question_can_be_skipped() {
     press(&mut model, &letters("n"));
     assert_eq!(model.overlay, ScreenOverlay::Question);
     press(&mut model, &letters("z"));
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("no answer")), "{:?}", model.notice);
+    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("not a valid answer")), "{:?}", model.notice);
     press(&mut model, &[PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Down), PressedKey::Code(KeyCode::Enter)]);
     assert_eq!(reply(&model, 2), "no");
     press(&mut model, &letters("nn"));
-    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("1 of 2 answers were right")), "{:?}", model.notice);
+    assert!(model.notice.as_ref().is_some_and(|notice| notice.contains("1 of 2 answered correctly")), "{:?}", model.notice);
 
     let mut model = at_question();
     press(&mut model, &[PressedKey::Code(KeyCode::Esc)]);
@@ -154,7 +154,7 @@ fn a_fault_cannot_be_tried_at_a_question_and_a_run_with_one_has_no_guide() {
     press(&mut model, &[PressedKey::Code(KeyCode::Tab), PressedKey::Code(KeyCode::Enter)]);
     assert!(model.fork.is_some(), "{:?}", model.notice);
     press(&mut model, &letters("n"));
-    assert!(model.guide.index.is_none() && model.notice.as_ref().is_some_and(|notice| notice.contains("u goes back")));
+    assert!(model.guide.index.is_none() && model.notice.as_ref().is_some_and(|notice| notice.contains("press u to undo")));
     press(&mut model, &letters("un"));
     assert_eq!(model.guide.index, Some(0));
 }
@@ -167,7 +167,7 @@ fn a_question_is_whole_without_colour_and_in_ascii_and_a_run_without_a_guide_say
     let plain = Recording::new(tribunal_tests::traces::LOST_RECORD.clone(), &[], Vec::new());
     let mut model = Model::new(Arc::new(plain));
     press(&mut model, &letters("n"));
-    assert_eq!(model.notice.as_deref(), Some("this run has no guided story"));
+    assert_eq!(model.notice.as_deref(), Some("this run has no guide"));
 }
 
 proptest! {
