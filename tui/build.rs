@@ -1,20 +1,21 @@
-//! Lists the exercises of `tribunal learn`, so that a new one is one new file in `exercises/`.
+//! Generates the list of exercises for `tribunal learn`, so that adding an exercise only requires a new file in `exercises/`.
 
 use std::path::{Path, PathBuf};
 use std::{env, fs, io};
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=exercises");
-    let folder = Path::new(&env::var_os("CARGO_MANIFEST_DIR").expect("cargo names the folder")).join("exercises");
+    let folder = Path::new(&env::var_os("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR")).join("exercises");
     let include = |file: &Path| format!("include_str!({:?})", file.display().to_string());
     let entry = |path: &PathBuf| {
         let id = path.file_stem()?.to_str()?;
-        // What asks an answer in Rust. An earlier version of an exercise has its number behind the name.
+        // Find the test harness for an exercise that is answered in Rust. An earlier version of an exercise has a version number
+        // after its name.
         let harness = folder.join("rust").join(format!("{}.rs", id.split('.').next()?));
         let harness = if harness.is_file() { include(&harness) } else { "\"\"".to_owned() };
         Some(format!("    ({id:?}, {}, {harness}),\n", include(path)))
     };
-    let target = env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("cargo sets OUT_DIR"))?;
+    let target = env::var_os("OUT_DIR").ok_or_else(|| io::Error::other("OUT_DIR is not set; run this script through Cargo"))?;
     for (list, below) in [("exercises.rs", ""), ("earlier.rs", "earlier"), ("shop.rs", "shop")] {
         let entries: String = exercises(&folder.join(below))?.iter().filter_map(entry).collect();
         fs::write(Path::new(&target).join(list), format!("&[\n{entries}]\n"))?;
@@ -22,7 +23,7 @@ fn main() -> io::Result<()> {
     Ok(())
 }
 
-/// The files of a folder by name, which is the order of the course.
+/// Returns the TOML files in a directory sorted by name, which is the order of the course.
 fn exercises(folder: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = fs::read_dir(folder)?.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
     files.retain(|path| path.extension().is_some_and(|extension| extension == "toml"));

@@ -73,11 +73,11 @@ function beginSearch(form, root) {
     document.head.append(script);
   }));
   const show = async () => {
-    const all = await sections().catch(() => void (status.textContent = "The index of the book, sections.js, cannot be loaded."));
+    const all = await sections().catch(() => void (status.textContent = "Cannot load the search index (sections.js)."));
     if (!all) return;
     const question = input.value.trim();
     const found = search(all, question);
-    status.textContent = !question ? "" : found.length ? "Enter opens the first page; ↓ and ↑ choose another." : "No page has these words.";
+    status.textContent = !question ? "" : found.length ? "Press Enter to open the first result, or use ↓ and ↑ to choose another." : "No pages match your search.";
     results.replaceChildren(...found.map((section) => {
       const [item, link, text] = ["li", "a", "p"].map((name) => document.createElement(name));
       link.href = new URL(section.link, root);

@@ -12,7 +12,7 @@ function keep() {
   try {
     localStorage.setItem("tribunal-learn", JSON.stringify(done));
   } catch {
-    tell("This browser does not keep your answers. Take the receipt before you close the page.");
+    tell("This browser cannot save your answers. Download the receipt before you close the page.");
   }
 }
 
@@ -106,7 +106,7 @@ async function check({ id, file }) {
   done.passed = done.passed.filter((passed) => passed !== id).concat(graded.is_passed ? [id] : []);
   keep();
   const goals = graded.goals.map(([text, isReached]) => {
-    const goal = paragraph(`${isReached ? "✓ reached" : "✗ missed"}: ${text}`);
+    const goal = paragraph(`${isReached ? "✓ passed" : "✗ failed"}: ${text}`);
     goal.className = isReached ? "reached" : "missed";
     return goal;
   });
@@ -119,7 +119,7 @@ async function check({ id, file }) {
   });
   const end = graded.is_passed ? [paragraph("Passed."), paragraph(graded.note)] : [];
   const link = document.createElement("a");
-  link.textContent = "See this run";
+  link.textContent = "View this run";
   link.href = `#${graded.link}`;
   $("result").replaceChildren(...goals, ...miss, ...end, ...(graded.link ? [link] : []));
 }
@@ -136,7 +136,7 @@ async function hint({ id, hints }) {
   if (seen > hints) {
     const solution = document.createElement("pre");
     solution.textContent = (await about({ ask: "solution", id, name: done.name })).words;
-    shown.push(paragraph("One solution; any other that reaches the goals is as good:"), solution);
+    shown.push(paragraph("Here is one solution. Any answer that meets the goals is equally valid."), solution);
   }
   $("result").replaceChildren(...shown);
 }

@@ -18,7 +18,7 @@ function program() {
     try {
       response = await fetch(`ask/${tab}`, { method: "POST", body: JSON.stringify(request) });
     } catch {
-      throw new Error("The program that serves this page has ended. `tribunal open` starts it again.");
+      throw new Error("The server for this page has stopped. Run `tribunal open` to restart it.");
     }
     if (!response.ok) throw new Error(await response.text());
     return response.json();
@@ -34,7 +34,7 @@ function program() {
 /** The module in the page. It runs beside the page, which so can stop a run that takes too long. */
 async function module(packed) {
   if (!window.WebAssembly || !window.DecompressionStream) {
-    throw new Error("This browser has no WebAssembly, so the first picture is all that this page can show.");
+    throw new Error("This browser does not support WebAssembly, so this page can show only the first animation.");
   }
   // `fetch` reads a data URL from a local folder, too, where it refuses a file.
   const bytes = await fetch(`data:application/octet-stream;base64,${packed}`);
@@ -49,8 +49,8 @@ async function module(packed) {
     worker.onmessage = ({ data }) => {
       const { done, fail } = waiting.shift();
       if (!data.failed) return done(JSON.parse(data.reply));
-      fail(new Error(`The page could not finish this, and shows the run before. ${data.failed}`));
-      stop("The page has started again.");
+      fail(new Error(`The simulator could not finish the request, so the previous run is shown. ${data.failed}`));
+      stop("The simulator was restarted.");
     };
     const left = waiting ?? [];
     waiting = [];
@@ -81,7 +81,7 @@ function inWorker() {
       postMessage({ reply: read(answer()) });
     } catch {
       // A panic leaves its message where a reply would be.
-      postMessage({ failed: read((await wasm).panicked()) || "It needs more memory than a page has." });
+      postMessage({ failed: read((await wasm).panicked()) || "The request needs more memory than the browser allows." });
     }
   };
 }
@@ -97,7 +97,7 @@ let pending = 0;
 
 async function ask(request) {
   pending += 1;
-  const slow = setTimeout(() => tell("Running …", engine?.stop && { Stop: engine.stop }), 700);
+  const slow = setTimeout(() => tell("Running…", engine?.stop && { Stop: engine.stop }), 700);
   try {
     await engineIsThere;
     const reply = await engine.ask(request);
@@ -387,8 +387,8 @@ $("copy-link").onclick = async () => {
   const address = publicAddress();
   if (!address) {
     await copy(shown.command);
-    const file = shown.file ? ` It needs the file ${shown.file}.` : "";
-    return tell(`This page is only on this computer, so the command is copied, which works for everybody.${file}`, withFile(), true);
+    const file = shown.file ? ` The command needs the file ${shown.file}.` : "";
+    return tell(`A link to this page would work only on this computer, so the equivalent command was copied instead.${file}`, withFile(), true);
   }
   if (shown.link_lacks) return tell(shown.link_lacks, withFile());
   await copy(`${address}#${shown.link}`);

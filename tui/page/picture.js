@@ -98,7 +98,7 @@ function drawPicture() {
   $("question").textContent = title;
   $("left-out").textContent = leftOut;
   $(PICTURE).dataset.futures = picture.futures.length;
-  const names = choice.story ? ["As written", rules[choice.rule - 1]] : ["“Stored” when one has it (acks=1)", "“Stored” when all have it (acks=all)"];
+  const names = choice.story ? ["Original", rules[choice.rule - 1]] : ["Acknowledge after one replica (acks=1)", "Acknowledge after all replicas (acks=all)"];
   $("futures").replaceChildren();
   futures = picture.futures.map((future, index) => drawFuture(future, choice.both ? names[index] : ""));
   const all = futures.flatMap((future) => future.sentences.map((sentence) => ({ ...sentence, future })));
@@ -167,14 +167,14 @@ function drawChoices() {
   check("acks", choice.both ? "both" : choice.rule ? "all" : "1");
   check("copies", choice.copies ?? 3);
   $("rules").hidden = !choice.story || !rules.length;
-  $("rule").replaceChildren(...["nothing is changed", ...rules].map((name, index) => new Option(name, index, false, index === (choice.rule ?? 0))));
+  $("rule").replaceChildren(...["no changes", ...rules].map((name, index) => new Option(name, index, false, index === (choice.rule ?? 0))));
   $("both").checked = choice.both;
   $("topics").hidden = topics.length < 2;
   $("topic").replaceChildren(...topics.map((name) => new Option(name, name, false, name === topic)));
   const last = choice.strikes.at(-1);
   $("undo").hidden = !last;
-  if (last) $("undo").textContent = `Undo: ${last.ends.join("–")} ${last.ends.length === 1 ? "crashed" : "cut"}`;
-  $("what-if").textContent = choice.story ? "What if a setting is changed?" : "What if all must have it?";
+  if (last) $("undo").textContent = `Undo: ${last.ends.join("–")} ${last.ends.length === 1 ? "crashed" : "link cut"}`;
+  $("what-if").textContent = choice.story ? "What if you change a setting?" : "What if Kafka waits for all replicas?";
 }
 
 /** A piece for each sentence, and a word at each fault that has room for it. */
@@ -239,7 +239,7 @@ function paint() {
     $("ruler").children[index].style.setProperty("--done", `${Math.max(0, Math.min(1, (clock - from) / (until - from))) * 100}%`);
   });
   $("clock").value = clock;
-  const [word, isAtEnd] = [isMoving ? "Pause" : clock >= length() ? "Again" : "Play", clock >= steps.at(-1).from];
+  const [word, isAtEnd] = [isMoving ? "Pause" : clock >= length() ? "Replay" : "Play", clock >= steps.at(-1).from];
   if ($("play").textContent !== word) $("play").textContent = word;
   $("what-if").hidden = !isAtEnd || Boolean(picture.choice.rule) || !picture.rules.length || picture.choice.strikes.length > 0;
   $("next").hidden = !isAtEnd || !picture.choice.rule || Boolean(picture.choice.story);

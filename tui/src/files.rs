@@ -1,18 +1,19 @@
-//! Files and commands that the program writes.
+//! Helpers for writing files and quoting shell arguments.
 
 use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// Replaces a file. On an error the old file is unchanged: the text is first written to another file in the same folder.
+/// Replaces a file atomically by first writing to a temporary file in the same directory. If an error occurs, the old file is
+/// unchanged.
 pub fn replace(file: &Path, text: &str) -> io::Result<()> {
     let old = fs::metadata(file).ok();
     if old.as_ref().is_some_and(|old| !old.is_file() && !old.is_dir()) {
-        // A terminal, a pipe or a device cannot be replaced by a file.
+        // A terminal, pipe or device cannot be replaced, so write to it directly.
         return fs::write(file, text);
     }
-    // The target of a symbolic link is replaced, not the link.
+    // Replace the target of a symbolic link, not the link itself.
     let file = fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
     if old.as_ref().is_some_and(fs::Metadata::is_dir) {
         return Err(io::Error::from(io::ErrorKind::IsADirectory));
@@ -31,7 +32,8 @@ pub fn replace(file: &Path, text: &str) -> io::Result<()> {
     })
 }
 
-/// Writes a new file in the current folder: `NAME.toml`, or `NAME-2.toml` and so on if there is one. Returns its name.
+/// Creates `NAME.toml` in the current directory and returns the file name. If that file exists, the function tries `NAME-2.toml`,
+/// `NAME-3.toml` and so on.
 pub fn create(name: &str, text: &str) -> io::Result<String> {
     for number in 1..1_000_u32 {
         let file = if number == 1 { format!("{name}.toml") } else { format!("{name}-{number}.toml") };
@@ -44,10 +46,11 @@ pub fn create(name: &str, text: &str) -> io::Result<String> {
     Err(io::Error::from(io::ErrorKind::AlreadyExists))
 }
 
-/// An argument as a shell reads it back. The command line has no argument with a NUL, which is the only text that cannot be written.
+/// Quotes an argument for a shell. Only text that contains a NUL character cannot be quoted, and command-line arguments never
+/// contain NUL.
 #[must_use]
 pub fn quoted(argument: &str) -> Cow<'_, str> {
-    // A shell takes `KEY=VALUE` as it is, unless it is the first word of a command.
+    // `KEY=VALUE` needs no quoting unless it is the first word of a command.
     let is_plain = |sign: char| sign.is_ascii_alphanumeric() || "-_./=:,@%+".contains(sign);
     if !argument.is_empty() && argument.chars().all(is_plain) {
         return Cow::Borrowed(argument);
@@ -55,7 +58,8 @@ pub fn quoted(argument: &str) -> Cow<'_, str> {
     shlex::try_quote(argument).unwrap_or(Cow::Borrowed(argument))
 }
 
-/// A file in the same folder, because a file cannot be renamed across file systems. The name is unique to this process.
+/// Returns a temporary path that is unique to this process. The path is in the same directory as `file`, because a file cannot be
+/// renamed across file systems.
 fn temporary(file: &Path) -> PathBuf {
     file.with_file_name(format!(".tribunal-{}.tmp", std::process::id()))
 }
@@ -73,7 +77,7 @@ mod tests {
         replace(&file, "new").expect("a replaced file");
         assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");
         assert!(replace(&folder, "text").is_err(), "a folder is not a file");
-        // A folder has the name of the temporary file.
+        // Block the temporary file by creating a directory with its name.
         fs::create_dir(temporary(&file)).expect("the name is free");
         assert!(replace(&file, "newer").is_err());
         assert_eq!(fs::read_to_string(&file).expect("a readable file"), "new");

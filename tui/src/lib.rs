@@ -1,15 +1,16 @@
 //! The parts of the `tribunal` binary that other programs and tests can use.
 //!
-//! * [`screen`]: the model, its messages and keys, and the loop around a real terminal.
-//! * [`panes`]: what is drawn: pure functions from the model into a buffer.
-//! * [`narrate`](mod@narrate): a run as plain lines, with questions that are answered on another stream.
-//! * [`prompt`]: a simulated cluster that is driven by lines of text.
-//! * [`learn`]: the exercises of the course, and their grader.
-//! * [`page`]: the same screen for a browser.
-//! * [`site`]: the book as web pages.
-//! * [`export`]: a finished buffer as text, ANSI or SVG.
+//! * [`screen`] contains the model, messages, key bindings and event loop of the terminal UI.
+//! * [`panes`] contains the pure functions that draw the model into a buffer.
+//! * [`narrate`](mod@narrate) prints a run as plain text and reads the answers to its questions from an input stream.
+//! * [`prompt`] is the shell, which controls a simulated cluster with text commands.
+//! * [`learn`] contains the course exercises and their grader.
+//! * [`page`] provides the same UI in a browser.
+//! * [`site`] renders the book as web pages.
+//! * [`export`] converts a rendered buffer to plain text, ANSI text or SVG.
 //!
-//! Invariant: only `screen::terminal` touches a terminal or a clock. The same recording, keys and size give the same frame.
+//! Invariant: only `screen::terminal` accesses a terminal or a clock. The same recording, keys and size always produce the same
+//! frame.
 
 #[doc(hidden)]
 pub mod dump;

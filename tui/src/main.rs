@@ -1,12 +1,12 @@
-//! The `tribunal` binary: the command line, and the full-screen view of a run.
+//! The `tribunal` binary, which provides the command-line interface and the terminal UI.
 //!
-//! Exit status: 0 the expectations are met, 1 they are not, 2 bad input.
+//! The exit status is 0 if the run passes, 1 if the run fails and 2 if the input is invalid.
 
 mod commands;
 
 use std::process::ExitCode;
 
-/// Every event of a run allocates, and most of what they allocate is small and soon gone.
+/// A fast allocator. Every event in a run allocates memory, and most allocations are small and short-lived.
 #[cfg(unix)]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

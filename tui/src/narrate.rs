@@ -1,7 +1,5 @@
-//! A run as plain lines: its guided story with questions and answers, or without a guide its beats. It needs no terminal, no colour and no
-//! position on a screen.
-//!
-//! Called by: `watch --narrate`.
+//! Prints a run as plain text for `watch --narrate`. The output is the run's guide with its questions and answers, or the key
+//! events if the run has no guide. Narration needs no terminal, color or cursor positioning.
 
 use std::io::{self, BufRead, Write};
 
@@ -12,12 +10,12 @@ use tribunal::trace::fold::{self, Part};
 use crate::screen::Recording;
 use crate::screen::theme::plain_signs;
 
-/// The most lines of events between two moments.
+/// The maximum number of event lines between two guide stops.
 const LINES_BETWEEN: usize = 12;
-/// The most bytes of an answer. The rest of a longer line is ignored.
+/// The maximum length of an answer, in bytes. The rest of a longer line is ignored.
 const ANSWER_BYTES: usize = 256;
 
-/// How many questions were answered, and how many of them right.
+/// The number of questions, correct answers and skipped questions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Score {
     pub questions: usize,
@@ -28,13 +26,13 @@ pub struct Score {
 struct Narrator<'a, O> {
     recording: &'a Recording,
     out: O,
-    /// Whether letters of other languages are replaced as well.
+    /// Whether non-ASCII letters are replaced too.
     ascii: bool,
-    /// The last step that was told.
+    /// The last step that was printed.
     narrated_to: Option<Step>,
 }
 
-/// Tells the run to `out` and reads the answers from `answers`, one a line. Errors: those of the two.
+/// Writes the narration to `out` and reads one answer per line from `answers`. Returns an error if reading or writing fails.
 pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write, ascii: bool) -> io::Result<Score> {
     let mut narrator = Narrator { recording, out, ascii, narrated_to: None };
     let guide = &recording.guide;
@@ -60,7 +58,7 @@ pub fn narrate(recording: &Recording, mut answers: impl BufRead, out: impl Write
 }
 
 impl<O: Write> Narrator<'_, O> {
-    /// Control characters of a scenario's texts must not reach a terminal.
+    /// Writes a line, replacing control characters so that a scenario's text cannot send them to a terminal.
     fn line(&mut self, text: &str) -> io::Result<()> {
         let safe: String = text.chars().map(|letter| if tribunal::trace::keys::is_plain(letter) { letter } else { '?' }).collect();
         writeln!(self.out, "{}", plain_signs(&safe, self.ascii).trim_end())
@@ -70,7 +68,7 @@ impl<O: Write> Narrator<'_, O> {
         let name = self.recording.scenario_name().to_owned();
         self.line(&format!("{name}: {}", self.recording.about))?;
         if guide.questions().next().is_some() {
-            self.line("Answer a question with a letter or a value. ? repeats it, an empty line skips it.")?;
+            self.line("Answer each question with a letter or a value. Enter ? to repeat the question, or an empty line to skip it.")?;
         }
         for note in &guide.notes {
             self.line(&format!("Guide, {note}."))?;
@@ -78,7 +76,7 @@ impl<O: Write> Narrator<'_, O> {
         self.line("")
     }
 
-    /// Tells what has happened since the last step that was told.
+    /// Prints the events between the last printed step and `until`.
     fn tell_until(&mut self, until: Step, lines: usize) -> io::Result<()> {
         let recording = self.recording;
         let violations: Vec<Step> = recording.broken().map(|(step, _)| step).filter(|step| *step <= until).collect();
@@ -120,11 +118,11 @@ impl<O: Write> Narrator<'_, O> {
         if question.takes_numbers {
             self.line("  or any other number")?;
         }
-        // The reader may be waiting for it at the other end of a pipe.
+        // Flush, because the user may be waiting for the question at the other end of a pipe.
         self.out.flush()
     }
 
-    /// Reads lines until one is an answer. Returns whether it is right; `None`: the question is skipped.
+    /// Reads lines until it gets a valid answer. Returns whether the answer is correct, or `None` if the question is skipped.
     fn listen(
         &mut self,
         question: &Question,
@@ -147,12 +145,12 @@ impl<O: Write> Narrator<'_, O> {
             let Some(reply) = question.judge(line) else {
                 let last = question.lettered().last().map_or('a', |(letter, _)| letter);
                 self.line(&format!(
-                    "That is no answer: write a letter from a to {last}, or one of the values. ? repeats the question."
+                    "Invalid answer. Enter a letter from a to {last} or one of the values, or enter ? to repeat the question."
                 ))?;
                 self.out.flush()?;
                 continue;
             };
-            let verdict = if reply.is_right { "Right.".to_owned() } else { format!("Not {}.", reply.chosen) };
+            let verdict = if reply.is_right { "Correct.".to_owned() } else { format!("The answer is not {}.", reply.chosen) };
             self.line(&format!("{verdict} {}", question.answer.statement))?;
             self.line(&question.answer.reason)?;
             for step in &question.answer.because {
@@ -161,7 +159,7 @@ impl<O: Write> Narrator<'_, O> {
             if !question.settings_to_try.is_empty() {
                 let settings: String =
                     question.settings_to_try.iter().map(|(key, value)| format!(" --set {key}={value}")).collect();
-                self.line(&format!("The answer may be another one with{settings}"))?;
+                self.line(&format!("For a different result, try{settings}"))?;
             }
             self.line("")?;
             return Ok(Some(reply.is_right));
@@ -173,18 +171,19 @@ impl<O: Write> Narrator<'_, O> {
         let recording = self.recording;
         let violated: Vec<&str> = recording.broken().map(|(_, finding)| finding.name.as_str()).collect();
         match violated.as_slice() {
-            [] => self.line("The end. No check is violated.")?,
-            names => self.line(&format!("The end. Violated: {}.", names.join(", ")))?,
+            [] => self.line("End of the run. No check was violated.")?,
+            names => self.line(&format!("End of the run. Violated checks: {}.", names.join(", ")))?,
         }
         if score.questions > 0 {
             let skipped = if score.skipped > 0 { format!(", {} skipped", score.skipped) } else { String::new() };
-            self.line(&format!("{} of {} answers right{skipped}.", score.right, score.questions))?;
+            self.line(&format!("{} of {} answered correctly{skipped}.", score.right, score.questions))?;
         }
         self.out.flush()
     }
 }
 
-/// The next line, of which a long one is cut. Empty at the end of the input. Bytes that are no text become `?`-like signs.
+/// Reads the next line, truncating it if it is too long. Returns an empty string at the end of the input. Invalid UTF-8 is replaced
+/// with U+FFFD.
 fn read_line(input: &mut impl BufRead) -> io::Result<String> {
     let mut line = Vec::new();
     loop {
@@ -216,7 +215,7 @@ mod tests {
         let outcome = tribunal::run(&scenario, scenario.seed);
         let recording = Recording::of_run(outcome.trace.expect("it was kept"), scenario, None);
         let mut out = Vec::new();
-        let score = narrate(&recording, answers, &mut out, true).expect("a Vec takes everything");
+        let score = narrate(&recording, answers, &mut out, true).expect("writing to a Vec cannot fail");
         (score, String::from_utf8(out).expect("it is text"))
     }
 
@@ -230,11 +229,11 @@ mod tests {
         let long = [b"\xff\0what?\n?\n".as_slice(), &vec![b'x'; 100_000], b"\n1\n"].concat();
         let (score, text) = narrated(&format!("{TEXT}{GUIDE}"), &long);
         assert_eq!(score, Score { questions: 2, right: 1, skipped: 1 });
-        assert_eq!(text.matches("That is no answer").count(), 2, "{text}");
+        assert_eq!(text.matches("Invalid answer").count(), 2, "{text}");
         assert_eq!(text.matches("Question 1 of 2").count(), 2, "{text}");
-        assert!(text.contains("Right. At the end of the run the next offset in the log of orders-0 is 1."), "{text}");
+        assert!(text.contains("Correct. At the end of the run the next offset in the log of orders-0 is 1."), "{text}");
         assert!(text.contains("b1: appends orders-0 record 0") && text.contains("Skipped."), "{text}");
-        assert!(text.ends_with("1 of 2 answers right, 1 skipped.\n"), "{text}");
+        assert!(text.ends_with("1 of 2 answered correctly, 1 skipped.\n"), "{text}");
         assert!(text.is_ascii() && !text.contains('\x1b'), "{text}");
     }
 
@@ -243,6 +242,6 @@ mod tests {
         let (score, text) = narrated(TEXT, b"");
         assert_eq!(score, Score::default());
         assert!(text.contains("p1: sends ") && text.contains("steps of set-up"), "{text}");
-        assert!(text.ends_with("The end. No check is violated.\n"), "{text}");
+        assert!(text.ends_with("End of the run. No check was violated.\n"), "{text}");
     }
 }

@@ -1,22 +1,20 @@
-//! The embedded scenarios in groups, as a list for people.
-//!
-//! Called by: `tribunal` alone, and the page in a browser.
+//! Groups the embedded scenarios by category for the scenario picker and the web page.
 
 use tribunal::config::nearest;
 use tribunal::scenario::{self, CHAOS, LESSONS, MUSEUM, Scenario, USE_CASES};
 
-/// The way in for a newcomer. The README and the start page have the same steps.
+/// The first steps for a newcomer. The README and the start page list the same steps.
 pub const DOOR: &str = "\
 New to Kafka? Start here:
-  1. tribunal open picture          the picture: where did Bob's order go?
-  2. tribunal book what-is-kafka    What is Kafka?
-  3. tribunal book 00-tour          the tour
+  1. tribunal open picture          an animation: where did Bob's order go?
+  2. tribunal book what-is-kafka    an introduction to Kafka
+  3. tribunal book 00-tour          a guided tour
   4. tribunal learn next            the first exercise";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Choice {
     pub name: String,
-    /// The description. The list shows its first sentence.
+    /// The scenario's description. The list shows only the first sentence.
     pub story: String,
 }
 
@@ -27,7 +25,7 @@ pub struct StoryGroup {
     pub choices: Vec<Choice>,
 }
 
-/// The embedded scenarios, by kind.
+/// Returns the embedded scenarios, grouped by category.
 #[must_use]
 pub fn groups() -> Vec<StoryGroup> {
     let group = |name, about, scenarios: &[(&str, &str)]| StoryGroup {
@@ -36,10 +34,10 @@ pub fn groups() -> Vec<StoryGroup> {
         choices: scenarios.iter().map(|(name, text)| Choice { name: (*name).to_owned(), story: story(name, text) }).collect(),
     };
     vec![
-        group("Lessons", "a run for each chapter of the book", LESSONS),
-        group("Use cases", "what Kafka is used for, and how it is operated", USE_CASES),
-        group("Museum", "famous failures, reproduced", MUSEUM),
-        group("Chaos", "random faults; every check must hold", CHAOS),
+        group("Lessons", "one run for each chapter of the book", LESSONS),
+        group("Use cases", "how Kafka is used and operated", USE_CASES),
+        group("Museum", "reproductions of well-known failures", MUSEUM),
+        group("Chaos", "random faults; every check must pass", CHAOS),
     ]
 }
 
@@ -47,23 +45,23 @@ fn story(name: &str, text: &str) -> String {
     Scenario::read(text, name).map(|scenario| scenario.story).unwrap_or_default()
 }
 
-/// A text up to its first full stop.
+/// Returns the first sentence of a text.
 #[must_use]
 pub fn first_sentence(text: &str) -> &str {
     text.split_inclusive(". ").next().unwrap_or(text).trim_end()
 }
 
-/// What to do about a name that no embedded scenario has: `did you mean …?`
+/// Returns a hint such as `did you mean …?` for a name that matches no embedded scenario.
 #[must_use]
 pub fn suggestion(name: &str) -> String {
     let names = || scenario::stories().chain(MUSEUM.iter().copied()).map(|(name, _)| name);
-    // The bare name of an exhibit of the museum is not accepted.
+    // A museum exhibit cannot be opened by its name without the prefix.
     let bare =
         || names().filter_map(|name| name.split_once('-')).map(|(_, bare)| bare).filter(|bare| scenario::embedded(bare).is_some());
-    // A whole word of a name says more than a few equal letters.
+    // A match on a whole word of a name is more reliable than a match on a few letters.
     let with_word = bare().chain(names()).find(|known| known.split('-').any(|word| word == name));
     match with_word.or_else(|| nearest(name, names().chain(bare()))) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None => format!("there are: {}", names().collect::<Vec<_>>().join(", ")),
+        None => format!("available scenarios: {}", names().collect::<Vec<_>>().join(", ")),
     }
 }

@@ -73,7 +73,7 @@ const tests = {
     await picture("question");
     // By its button, as on a phone.
     await run("document.querySelector('#keys button[data-name=a]').click()");
-    await until("/^(Right|Not)/.test(document.getElementById('says').textContent)");
+    await until("/^(Correct|The answer is not)/.test(document.getElementById('says').textContent)");
   },
 
   async "a fault is added, and its link shows the same frame"() {
@@ -89,7 +89,7 @@ const tests = {
     assert.match(there, /^#00-tour\?fault=at=/);
     // The address of a page on this computer works for nobody else.
     await press("copy-link");
-    await told("works for everybody");
+    await told("the equivalent command was copied");
     assert.match(await run("copied"), /^tribunal watch 00-tour --fault /);
     await run("document.querySelector('meta[name=public-address]').content = 'https://example.org/t/'");
     await press("copy-link");
@@ -158,7 +158,7 @@ const tests = {
     const { identifier } = await browser.call("Page.addScriptToEvaluateOnNewDocument", { source: "delete window.WebAssembly" });
     await open("about:blank");
     await open(address);
-    await told("This browser has no WebAssembly, so the first picture is all that this page can show.");
+    await told("This browser does not support WebAssembly, so this page can show only the first animation.");
     await until("clock > 300");
     await picture("no-webassembly");
     await browser.call("Page.removeScriptToEvaluateOnNewDocument", { identifier });
@@ -323,7 +323,7 @@ const tests = {
 
   async "an address of another version is one sentence above the first picture"() {
     await watch("#picture?speed=2");
-    await told("another version of Tribunal: this one does not know `speed=2`.");
+    await told("another version of Tribunal. This version does not recognize `speed=2`.");
     await picture("another-version");
   },
 

@@ -1,9 +1,7 @@
-//! A disk as text, with the field names of `kafka-dump-log.sh`.
+//! Formats the contents of a disk as text, using the field names of `kafka-dump-log.sh`.
 //!
-//! Records of internal topics are always decoded. Kafka's tool needs `--cluster-metadata-decoder` for the metadata log,
-//! `--offsets-decoder` for `__consumer_offsets` and `--transaction-log-decoder` for `__transaction_state`.
-//!
-//! Called by: `tribunal dump`, and `kafka-dump-log.sh` of the prompt.
+//! Records in internal topics are always decoded. In contrast, Kafka's tool needs `--cluster-metadata-decoder` for the metadata
+//! log, `--offsets-decoder` for `__consumer_offsets` and `--transaction-log-decoder` for `__transaction_state`.
 
 mod transaction;
 mod words;
@@ -25,7 +23,7 @@ use tribunal::trace::{Keys, Names};
 
 use words::without_types;
 
-/// A log: its segments with their indexes, its epochs, and its entries in the checkpoints of the log directory.
+/// Formats a log, including its segments, indexes, leader epochs and entries in the log directory's checkpoint files.
 #[must_use]
 pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &Names) -> String {
     let name = names.partition(log.partition);
@@ -40,14 +38,14 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
             Ok(epochs) => {
                 epochs.iter().for_each(|entry| text += &format!("epoch: {} startOffset: {}\n", entry.epoch.0, entry.start.0));
             }
-            Err(fault) => text += &format!("cannot be read: {fault}\n"),
+            Err(fault) => text += &format!("cannot read the file: {fault}\n"),
         }
     }
-    // The metadata log is in no checkpoint: its high watermark comes from the quorum.
+    // The metadata log has no checkpoint entries, because its high watermark comes from the quorum.
     for directory in directories.iter().filter(|_| log.partition != TopicPartition::METADATA) {
         for (what, checkpoint) in checkpoints(directory) {
             let entry = match checkpoint {
-                Err(fault) => format!("cannot be read: {fault}"),
+                Err(fault) => format!("cannot read the file: {fault}"),
                 Ok(entries) => match entries.iter().find(|(partition, _)| *partition == log.partition) {
                     Some((_, offset)) => format!("{name} {}", offset.0),
                     None => format!("no entry for {name}"),
@@ -59,7 +57,7 @@ pub fn log(heading: &str, log: &LogDump, directories: &[DirectoryDump], names: &
     text
 }
 
-/// All files of a disk, and the content of the checkpoints.
+/// Lists all files on a disk and the contents of its checkpoint files.
 #[must_use]
 pub fn disk(heading: &str, server: ProcessId, disk: &dyn DiskView, names: &Names) -> String {
     let mut text = format!("{heading}\n");
@@ -70,19 +68,19 @@ pub fn disk(heading: &str, server: ProcessId, disk: &dyn DiskView, names: &Names
             text += &file_line(&file.path.name, file);
         }
         if found.was_clean {
-            text += "  after a clean shutdown\n";
+            text += "  (the last shutdown was clean)\n";
         }
         for log in &found.logs {
             text += &format!("{}\n", names.partition(*log));
             let files = dump::dump_log(*log, disk).map(|log| log.files).unwrap_or_default();
             files.iter().for_each(|file| text += &file_line(&file.path.name, file));
         }
-        // A controller has only the metadata log, which is in no checkpoint.
+        // A controller has only the metadata log, which has no checkpoint entries.
         let is_broker = matches!(server, ProcessId::Broker(_));
         for (what, checkpoint) in checkpoints(&found).into_iter().filter(|_| is_broker) {
             text += &format!("Dumping {what}\n");
             match checkpoint {
-                Err(fault) => text += &format!("cannot be read: {fault}\n"),
+                Err(fault) => text += &format!("cannot read the file: {fault}\n"),
                 Ok(entries) => text.extend(entries.iter().map(|(at, offset)| format!("{} {}\n", names.partition(*at), offset.0))),
             }
         }
@@ -115,7 +113,7 @@ fn one_segment(log: &str, segment: &SegmentDump, what: &RecordFormat<'_>) -> Str
         text += &batch(found, Some(what));
     }
     if let Some(rest) = &segment.rest {
-        text += &format!("position: {} {} bytes that are not a batch: {}\n", rest.position, rest.bytes, rest.why);
+        text += &format!("position: {} {} bytes that are not a valid batch: {}\n", rest.position, rest.bytes, rest.why);
     }
     if let Some(entries) = &segment.offset_index {
         text += &dumping(log, &FileName::OffsetIndex(segment.base).to_string(), None);
@@ -128,16 +126,16 @@ fn one_segment(log: &str, segment: &SegmentDump, what: &RecordFormat<'_>) -> Str
     text
 }
 
-/// The line above a file, with what is not synced.
+/// Formats the header line of a file, with a note about any unsynced data.
 fn dumping(log: &str, name: &str, file: Option<&FileDump>) -> String {
     let unsynced = file.and_then(not_synced).map(|what| format!("  ({what})")).unwrap_or_default();
     format!("Dumping {log}/{name}{unsynced}\n")
 }
 
-/// What a power failure may remove. `None`: nothing.
+/// Describes the data that a power failure could remove from a file. Returns `None` if the file is fully synced.
 fn not_synced(file: &FileDump) -> Option<String> {
     if !file.is_entry_durable {
-        return Some("its folder entry is not synced yet: a power failure may remove the file".to_owned());
+        return Some("the directory entry is not synced yet, so a power failure could remove the file".to_owned());
     }
     let ranges: Vec<_> = file
         .not_durable
@@ -148,7 +146,7 @@ fn not_synced(file: &FileDump) -> Option<String> {
     if ranges.is_empty() { None } else { Some(format!("not synced yet: {}", ranges.join(", "))) }
 }
 
-/// One line for a batch, and one for each of its records if there is a format for them.
+/// Formats a batch as one line. If a record format is given, each record follows on a separate line.
 pub(crate) fn batch(batch: &BatchDump, what: Option<&RecordFormat<'_>>) -> String {
     let header = &batch.header;
     let or_minus = |number: Option<u64>| number.map_or("-1".to_owned(), |number| number.to_string());
@@ -193,12 +191,12 @@ pub(crate) fn batch(batch: &BatchDump, what: Option<&RecordFormat<'_>>) -> Strin
     text
 }
 
-/// How the records of a log are decoded.
+/// The format used to decode the records of a log.
 #[derive(Debug)]
 pub(crate) enum RecordFormat<'n> {
-    /// Records of the controller.
+    /// The controller's metadata records.
     Metadata,
-    /// Keys and values. The names are for the partitions of transactions.
+    /// Records with keys and values. The names are needed to print the partitions of a transaction.
     Records(Keys, &'n Names),
 }
 
@@ -228,7 +226,7 @@ fn one_record(record: &Record, sequence: &str, is_control: bool, what: &RecordFo
     format!("| offset: {} CreateTime: {} {what}\n", record.offset.0, record.timestamp.0)
 }
 
-/// The end of a transaction.
+/// Formats a transaction marker.
 fn marker(record: &Record, sequence: &str, decision: &str, coordinator_epoch: i32) -> String {
     format!("{} endTxnMarker: {decision} coordinatorEpoch: {coordinator_epoch}", sizes(record, sequence))
 }
@@ -262,13 +260,13 @@ fn key_and_value(record: &Record, sequence: &str, keys: Keys, names: &Names) -> 
         "{}{}{}",
         sizes(record, sequence),
         key.map(|key| format!(" key: {key}")).unwrap_or_default(),
-        payload.map_or(" (a tombstone)".to_owned(), |payload| format!(" payload: {payload}")),
+        payload.map_or(" (tombstone)".to_owned(), |payload| format!(" payload: {payload}")),
     )
 }
 
 fn decoded(record: Result<String, StorageError>) -> String {
     match record {
         Ok(debug) => format!("payload: {}", without_types(&debug)),
-        Err(fault) => format!("cannot be decoded: {fault}"),
+        Err(fault) => format!("cannot decode the record: {fault}"),
     }
 }

@@ -1,6 +1,7 @@
-//! A record of `__transaction_state` as JSON, as `kafka-dump-log.sh --transaction-log-decoder` prints it.
+//! Formats a `__transaction_state` record as JSON, in the same way as `kafka-dump-log.sh --transaction-log-decoder`.
 //!
-//! Kafka differs: there `clientTransactionVersion` is also in the records of the first transaction before its end is decided.
+//! Kafka differs: Kafka also includes `clientTransactionVersion` in the records of the first transaction before the outcome of that
+//! transaction is decided.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +26,7 @@ pub(super) fn value(state: &Transaction, names: &Names) -> String {
         TransactionState::Empty => "null".to_owned(),
         _ => format!("[{}]", topics.into_iter().map(of_topic).collect::<Vec<_>>().join(",")),
     };
-    // In the order of Kafka's schema.
+    // The fields are in the order of Kafka's schema.
     let fields = [
         ("producerId", facts.producer.id.to_string()),
         ("previousProducerId", state.previous_id.unwrap_or(facts.producer.id).to_string()),
@@ -41,7 +42,7 @@ pub(super) fn value(state: &Transaction, names: &Names) -> String {
     format!("{{\"version\":\"1\",\"data\":{{{}}}}}", fields.join(","))
 }
 
-/// Source: Kafka's `TransactionState.id`.
+/// Returns the numeric code of a transaction state, as defined by Kafka's `TransactionState.id`.
 fn status(state: TransactionState) -> u8 {
     match state {
         TransactionState::Empty => 0,

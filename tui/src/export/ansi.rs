@@ -1,11 +1,11 @@
-//! A buffer as characters with terminal colours (SGR sequences), one line a row, each ending reset.
+//! Exports a buffer as text with ANSI color codes (SGR sequences). Each row becomes one line that ends with a reset sequence.
 
 use std::fmt::Write;
 
 use ratatui_core::buffer::{Buffer, Cell};
 use ratatui_core::style::{Color, Modifier};
 
-/// The characters of a buffer with their styles.
+/// Returns the characters of a buffer with escape sequences for their styles.
 #[must_use]
 pub fn ansi(buffer: &Buffer) -> String {
     let mut out = String::new();

@@ -1,6 +1,7 @@
-//! A range of a run as a recording of a terminal, in the format asciicast v2: what asciinema's players show and a web page can embed.
+//! Exports part of a run as a terminal recording in the asciicast v2 format, which asciinema can play and a web page can embed.
 //!
-//! Invariant: the same run, range, size and look give the same bytes, and the last frame is that of `watch --snapshot`.
+//! Invariant: the same run, range, size and look always produce the same bytes, and the last frame matches the output of
+//! `watch --snapshot`.
 //!
 //! Source: <https://docs.asciinema.org/manual/asciicast/v2/>
 
@@ -20,13 +21,13 @@ use tribunal::trace::find::Kind;
 
 use crate::screen::{Look, Model, frame};
 
-/// How long a beat is shown: its text has about two lines.
+/// The display time of a key event, which is enough to read about two lines of text.
 const BEAT: Duration = Duration::from_millis(1_500);
-/// How long an election, a crash or a violated check is shown.
+/// The display time of an election, a crash or a violated check.
 const TURNING_POINT: Duration = Duration::from_millis(3_500);
 
-/// Records the screen at these steps, one frame each. Elections, crashes and violated checks get a marker, to which a player can jump.
-/// Errors: those of the terminal's writer, which do not happen in memory.
+/// Records one frame for each of the given steps. Elections, crashes and violated checks get a marker that a player can jump to.
+/// Returns an error only if the terminal writer fails, which cannot happen when writing to memory.
 pub fn cast(model: &mut Model, steps: &[Step], size: Size, look: Look) -> io::Result<String> {
     let mut recorder = CastRecorder::new(size, &model.recording.command)?;
     for step in steps {
@@ -43,13 +44,13 @@ pub fn cast(model: &mut Model, steps: &[Step], size: Size, look: Look) -> io::Re
     Ok(recorder.finish())
 }
 
-/// How long the frame at the cursor is shown.
+/// Returns the display time of the frame at the cursor.
 #[must_use]
 pub fn time_of(model: &Model) -> Duration {
     if marker(model).is_some() { TURNING_POINT } else { BEAT }
 }
 
-/// The text of a turning point at the cursor.
+/// Returns the marker text if the event at the cursor is an election, a crash or a violation.
 fn marker(model: &Model) -> Option<String> {
     let recording = &model.recording;
     if let Some(finding) = recording.verdicts(model.cursor()).next() {
@@ -63,7 +64,7 @@ fn marker(model: &Model) -> Option<String> {
     })
 }
 
-/// The bytes that the terminal gets.
+/// An in-memory writer that collects the terminal output.
 #[derive(Clone, Default)]
 struct Sink(Rc<RefCell<Vec<u8>>>);
 
@@ -86,7 +87,8 @@ struct CastRecorder {
 
 impl CastRecorder {
     fn new(size: Size, title: &str) -> io::Result<Self> {
-        // The look has already removed the colours that are not wanted. Without this, NO_COLOR would remove all of them.
+        // Force color output, because the look has already removed unwanted colors and `NO_COLOR` would otherwise remove all of
+        // them.
         crossterm::style::force_color_output(true);
         let sink = Sink::default();
         let viewport = Viewport::Fixed(Rect::from((Position::ORIGIN, size)));
@@ -95,7 +97,7 @@ impl CastRecorder {
         Ok(Self { terminal, sink, at: Duration::ZERO, out: format!("{header}\n") })
     }
 
-    /// Writes what changes on the terminal.
+    /// Writes the terminal output that updates the screen to `buffer`.
     fn show(&mut self, buffer: &Buffer) -> io::Result<()> {
         self.terminal.draw(|screen| screen.buffer_mut().clone_from(buffer))?;
         let bytes = std::mem::take(&mut *self.sink.0.borrow_mut());
@@ -116,7 +118,7 @@ impl CastRecorder {
         let _ = writeln!(self.out, "[{}.{:03}, {}, {}]", millis / 1_000, millis % 1_000, json!(code), json!(data));
     }
 
-    /// The last frame stays for its time: a player ends with the last event.
+    /// Appends an empty event so that the last frame stays visible, because a player stops at the last event.
     fn finish(mut self) -> String {
         self.event("o", "");
         self.out

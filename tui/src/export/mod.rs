@@ -1,6 +1,6 @@
-//! A finished buffer as text, as ANSI, as SVG: what `--snapshot` prints, the book shows and bug reports quote.
+//! Exports a rendered buffer as plain text, ANSI text or SVG. These formats are used by `--snapshot`, the book and bug reports.
 //!
-//! Invariant: the same buffer gives the same bytes.
+//! Invariant: the same buffer always produces the same bytes.
 
 mod ansi;
 #[cfg(not(target_family = "wasm"))]
@@ -24,15 +24,15 @@ pub use text::text;
 
 use ratatui_core::buffer::{Buffer, Cell};
 
-/// A format of a printed frame.
+/// The output format of a frame.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Format {
-    /// Characters only.
+    /// Plain text.
     #[default]
     Text,
-    /// Characters with terminal colours.
+    /// Text with ANSI color codes.
     Ansi,
-    /// A picture.
+    /// An SVG image.
     Svg,
 }
 
@@ -76,7 +76,7 @@ mod tests {
         assert!(ansi(&sample()).starts_with("\u{1b}[0;38;2;1;2;3ma<b\u{1b}[0m"), "{:?}", ansi(&sample()));
     }
 
-    /// The text of a picture, one line a row, as a search or a screen reader finds it.
+    /// Returns the text of an SVG image, one line per row, as a search tool or screen reader would see it.
     fn found_in(picture: &str) -> Vec<String> {
         let rows = picture.lines().filter(|line| line.starts_with("<text"));
         let text = |row: &str| row.split('<').filter_map(|part| part.split_once('>')).map(|(_, text)| text).collect::<String>();

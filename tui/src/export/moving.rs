@@ -1,9 +1,10 @@
-//! A range of a run as one moving picture: an SVG without scripts, which code hosts and browsers show like any image.
+//! Exports part of a run as an animated SVG. The file contains no scripts, so code hosting sites and browsers display it like any
+//! other image.
 //!
-//! Each row of the screen is drawn once for each content that it has, and a style sheet shows it while it has that. Who wants no motion, and
-//! viewers without style sheets, see one frame that stands still.
+//! Each distinct version of a screen row is drawn once, and a style sheet makes that version visible at the right times. Users who
+//! prefer reduced motion, and viewers without CSS support, see a single static frame.
 //!
-//! Invariant: the same frames give the same bytes.
+//! Invariant: the same frames always produce the same bytes.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -13,20 +14,20 @@ use tribunal::time::Duration;
 
 use super::{rows, svg};
 
-/// A frame, and how long it is shown.
+/// A frame and its display time.
 pub struct Shot {
     pub buffer: Buffer,
     pub time: Duration,
 }
 
-/// A row with one of its contents.
+/// One distinct version of a screen row.
 struct DrawnRow {
     shapes: String,
-    /// The frames that have it.
+    /// Whether each frame contains this version of the row.
     shown: Vec<bool>,
 }
 
-/// Draws frames of one size, one after the other and again from the first. `still`: the index of the frame for those without motion.
+/// Renders frames of equal size as a looping animation. `still` is the index of the frame to show when animation is disabled.
 #[must_use]
 pub fn moving(shots: &[Shot], still: usize) -> String {
     let Some(first) = shots.first() else { return String::new() };
@@ -62,7 +63,7 @@ pub fn moving(shots: &[Shot], still: usize) -> String {
     out + "</svg>\n"
 }
 
-/// A style sheet with an animation for each pattern of frames.
+/// Returns a style sheet with one animation for each visibility pattern.
 fn style(shots: &[Shot], patterns: &[&Vec<bool>]) -> String {
     let total = shots.iter().map(|shot| shot.time.0).sum::<u64>().max(1);
     let mut out = String::from("<style>\n@media not (prefers-reduced-motion) {\n");
@@ -71,14 +72,14 @@ fn style(shots: &[Shot], patterns: &[&Vec<bool>]) -> String {
         let (mut at, mut before) = (0, None);
         for (shot, is_shown) in shots.iter().zip(*shown) {
             if before != Some(*is_shown) {
-                // In thousandths of a percent: a whole percent of a long picture is several frames.
+                // Use thousandths of a percent, because one percent of a long animation spans several frames.
                 let thousandths = u128::from(at) * 100_000 / u128::from(total);
                 let visibility = if *is_shown { "visible" } else { "hidden" };
                 let _ = write!(out, " {}.{:03}% {{ visibility: {visibility} }}", thousandths / 1_000, thousandths % 1_000);
             }
             (at, before) = (at + shot.time.0, Some(*is_shown));
         }
-        // The times of the frames may be parts that do not add up to a whole millisecond.
+        // Round the total, because the frame times may not add up to a whole number of milliseconds.
         let millis = (total + 500) / 1_000;
         let seconds = format!("{}.{:03}", millis / 1_000, millis % 1_000);
         let _ = writeln!(out, " }}\n.p{number} {{ animation: p{number} {seconds}s step-end infinite }}");
@@ -109,7 +110,7 @@ mod tests {
         );
         assert!(picture.contains("0.000% { visibility: visible } 25.000% { visibility: hidden } 50.000%"), "{picture}");
         assert!(picture.contains("8.000s step-end infinite"), "{picture}");
-        // Without motion the second frame stands.
+        // With animation disabled, the second frame is shown.
         let still = picture.split("<g ").find(|part| part.contains(">two<")).expect("a row");
         assert!(!still.contains("hidden"), "{still}");
         assert!(!picture.contains("<script"), "{picture}");

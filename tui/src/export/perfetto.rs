@@ -1,10 +1,11 @@
-//! A run as a trace for Perfetto (<https://ui.perfetto.dev>): processes with their states, leaders, requests and sends as slices, and the
-//! faults above them.
+//! Exports a run as a trace for Perfetto (<https://ui.perfetto.dev>). Process states, partition leadership, requests and sends
+//! become slices, and faults appear above the processes.
 //!
-//! It is the JSON of Chrome's tracing, which Perfetto reads, too. Slices of one track may not overlap there, so calls that are open at once
-//! stand on several tracks of one name. An arrow joins a request to its server's work.
+//! The output uses Chrome's JSON trace format, which Perfetto can read. That format does not allow overlapping slices on one track,
+//! so concurrent calls are spread over several tracks with the same name. An arrow connects each request to the slice in which the
+//! server handles it.
 //!
-//! Invariant: the same run and range give the same bytes.
+//! Invariant: the same run and range always produce the same bytes.
 //!
 //! Source: the "Trace Event Format" of Chromium; <https://perfetto.dev/docs/getting-started/other-formats>
 
@@ -19,7 +20,7 @@ use tribunal::event::{
 use tribunal::ids::{CorrelationId, ProcessId, SendId, Step, TopicPartition};
 use tribunal::time::Instant;
 
-/// Writes what happened between two times, both included. `events` are all of the run.
+/// Returns a trace of everything that happened between `from` and `to` (inclusive). `events` must contain the whole run.
 #[must_use]
 pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> String {
     let mut slices = Slices { events, names, done: Vec::new(), open: BTreeMap::new(), unanswered: BTreeSet::new() };
@@ -36,19 +37,19 @@ pub fn perfetto(events: &[Event], names: &Names, from: Instant, to: Instant) -> 
     output.finish()
 }
 
-/// What a slice is about. A process has one open slice for each.
+/// The activity that a slice represents. A process has at most one open slice per subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Subject {
-    /// The process does not run.
+    /// The process is not running.
     Stopped,
     Fault(FaultIndex, Option<ProcessId>),
     ActiveController,
     Leader(TopicPartition),
     Send(SendId),
     TransactionCall,
-    /// A request, at its client.
+    /// The client side of a request.
     Asked(ProcessId, Purpose, CorrelationId),
-    /// A request, at its server.
+    /// The server side of a request.
     Handled(ProcessId, Purpose, CorrelationId),
 }
 
@@ -59,7 +60,7 @@ struct Slice {
     from: Instant,
     to: Instant,
     step: Step,
-    /// The step at which the request was sent, and whether the arrow begins here.
+    /// The step at which the request was sent, and whether the arrow starts at this slice.
     arrow: Option<(Step, bool)>,
 }
 
@@ -68,7 +69,7 @@ struct Slices<'t> {
     names: &'t Names,
     done: Vec<Slice>,
     open: BTreeMap<(ProcessId, Subject), Slice>,
-    /// Producers with acks=0, whose requests have no answer.
+    /// The producers with acks=0, whose requests receive no response.
     unanswered: BTreeSet<ProcessId>,
 }
 
@@ -115,9 +116,9 @@ impl Slices<'_> {
         }
         match fact {
             WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {} => self.end(event.process, Subject::Stopped, event.at),
-            WorldFact::ProcessPaused {} => self.begin(event, Subject::Stopped, "does not run".to_owned(), self.words(event)),
+            WorldFact::ProcessPaused {} => self.begin(event, Subject::Stopped, "not running".to_owned(), self.words(event)),
             _ if fact.is_end_of_process() => {
-                self.begin(event, Subject::Stopped, "does not run".to_owned(), self.words(event));
+                self.begin(event, Subject::Stopped, "not running".to_owned(), self.words(event));
             }
             _ => {}
         }
@@ -169,7 +170,7 @@ impl Slices<'_> {
                     self.begin_request(event, *from, subject, *message, (*sent, false));
                 }
             }
-            // Its requests are not answered any more.
+            // The pending requests on a closed connection will never receive a response.
             NetworkFact::ConnectionClosed { server, purpose, .. } => {
                 let first = (event.process, Subject::Asked(*server, *purpose, CorrelationId(0)));
                 let last = (event.process, Subject::Asked(*server, *purpose, CorrelationId(u32::MAX)));
@@ -181,7 +182,7 @@ impl Slices<'_> {
     }
 
     fn begin_request(&mut self, event: &Event, client: ProcessId, subject: Subject, message: MessageFacts, arrow: (Step, bool)) {
-        let verb = if arrow.1 { "asks" } else { "answers" };
+        let verb = if arrow.1 { "requests" } else { "handles" };
         let partition = message.partition.map_or_else(String::new, |partition| format!(" {}", self.names.partition(partition)));
         let name = format!("{}{partition}", message.api.text());
         self.begin(event, subject, format!("{verb}: {}", message.api.text()), name);
@@ -213,7 +214,7 @@ impl Slices<'_> {
 struct Output<'t> {
     names: &'t Names,
     rows: Vec<Value>,
-    /// The number of tracks so far. Perfetto tells threads by their numbers, whatever process they are of.
+    /// The number of tracks created so far. Perfetto identifies threads by ID alone, so IDs must be unique across processes.
     tracks: u32,
     processes: BTreeSet<ProcessId>,
 }
@@ -225,10 +226,10 @@ impl Output<'_> {
         });
         for group in slices.chunk_by(|left, right| (left.process, &left.track) == (right.process, &right.track)) {
             let Some(Slice { process, track, .. }) = group.first() else { continue };
-            // The tracks of this name, the one that is free first on top.
+            // The tracks with this name, ordered by the time at which they become free.
             let mut free: BinaryHeap<Reverse<(u64, u32)>> = BinaryHeap::new();
             for slice in group {
-                // One without a length would have no area to click on.
+                // A slice of zero length would be impossible to click.
                 let end = slice.to.0.max(slice.from.0 + 1);
                 let thread = match free.peek() {
                     Some(Reverse((since, thread))) if *since <= slice.from.0 => {
@@ -252,14 +253,14 @@ impl Output<'_> {
         }));
         if let Some((sent, is_start)) = slice.arrow {
             let phase = if is_start { "s" } else { "f" };
-            // `bp`: the arrow ends at the slice around this time, not at the next one.
+            // The `bp` field binds the arrow to the enclosing slice instead of the next slice.
             self.rows.push(json!({
                 "ph": phase, "bp": "e", "id": sent.0, "pid": process, "tid": thread, "ts": from, "name": "request", "cat": "request",
             }));
         }
     }
 
-    /// Everything that `watch` stops at, as a moment.
+    /// Writes each key event as an instant event.
     fn put_moments<'e>(&mut self, moments: impl Iterator<Item = &'e Event>, events: &[Event]) {
         let mut threads: BTreeMap<ProcessId, u32> = BTreeMap::new();
         for event in moments {
@@ -276,7 +277,7 @@ impl Output<'_> {
     fn track(&mut self, process: ProcessId, name: &str) -> u32 {
         self.tracks += 1;
         self.processes.insert(process);
-        // A thread with the number of its process would be taken for its main thread.
+        // Perfetto would treat a thread whose ID equals its process ID as the main thread.
         let thread = THREADS + self.tracks;
         self.rows.push(metadata("thread_name", process, thread, &json!({ "name": name })));
         self.rows.push(metadata("thread_sort_index", process, thread, &json!({ "sort_index": self.tracks })));
@@ -289,8 +290,8 @@ impl Output<'_> {
             self.rows.push(metadata("process_name", *process, 0, &json!({ "name": name })));
             self.rows.push(metadata("process_sort_index", *process, 0, &json!({ "sort_index": index })));
         }
-        // Names first, then all in the order of time. An arrow belongs to the slice that was told last on its track, so it comes right
-        // after that, and it begins before it ends.
+        // Write the metadata first and then everything else in time order. An arrow binds to the most recent slice on its track, so
+        // it must follow that slice, and its start must precede its end.
         self.rows.sort_by_key(|row| {
             let place = ["M", "X", "s", "f", "i"].iter().position(|phase| row["ph"] == *phase);
             (place != Some(0), row["ts"].as_u64(), place)
@@ -300,7 +301,7 @@ impl Output<'_> {
     }
 }
 
-/// The numbers of threads begin above those of all processes.
+/// The base for thread IDs, which is higher than every process ID.
 const THREADS: u32 = 1 << 20;
 
 fn metadata(what: &str, process: ProcessId, thread: u32, args: &Value) -> Value {
@@ -308,7 +309,7 @@ fn metadata(what: &str, process: ProcessId, thread: u32, args: &Value) -> Value 
     json!({ "ph": "M", "pid": number(process), "tid": thread, "name": what, "args": args })
 }
 
-/// The number of a process in the trace. Perfetto takes 0 for the idle process.
+/// Returns the ID of a process in the trace. Perfetto reserves ID 0 for the idle process.
 fn number(process: ProcessId) -> u32 {
     match process {
         ProcessId::World => 1,

@@ -1,4 +1,5 @@
-//! A buffer as an SVG picture: ground rectangles, text, and lines and blocks drawn as shapes, so that no gaps show between cells.
+//! Exports a buffer as an SVG image made of background rectangles and text. Lines and blocks are drawn as shapes so that no gaps
+//! appear between cells.
 
 use std::fmt::Write;
 
@@ -7,8 +8,8 @@ use ratatui_core::style::{Color, Modifier};
 
 const WIDTH: u32 = 9;
 const HEIGHT: u32 = 19;
-/// A letter of DejaVu Sans Mono and of Menlo is 0.602 times as wide as this, which is `WIDTH`: a viewer that ignores `textLength` keeps the
-/// grid, too.
+/// The font size. Characters in DejaVu Sans Mono and Menlo are 0.602 times as wide as the font size, which equals `WIDTH`. The grid
+/// therefore stays aligned even in viewers that ignore `textLength`.
 const FONT_SIZE: &str = "14.95";
 const MARGIN: u32 = 12;
 const GROUND: &str = "#10151b";
@@ -21,7 +22,7 @@ pub fn svg(buffer: &Buffer) -> String {
     out + "</svg>\n"
 }
 
-/// The header of a picture as large as a buffer, and its ground.
+/// Returns the SVG header and background for an image of the buffer's size.
 pub(super) fn begin(buffer: &Buffer) -> String {
     let (columns, lines) = (u32::from(buffer.area.width), u32::from(buffer.area.height));
     let (width, height) = (columns * WIDTH + 2 * MARGIN, lines * HEIGHT + 2 * MARGIN);
@@ -33,7 +34,7 @@ pub(super) fn begin(buffer: &Buffer) -> String {
     )
 }
 
-/// The shapes of a row, given by its number.
+/// Returns the SVG elements for the row at index `line`.
 pub(super) fn row(cells: &[Cell], line: usize) -> String {
     let y = MARGIN + u32::try_from(line).unwrap_or(0) * HEIGHT;
     let mut out = String::new();
@@ -53,8 +54,8 @@ fn grounds(out: &mut String, row: &[Cell], y: u32) {
     }
 }
 
-/// Writes a row as one text with real spaces, so that words stay apart for a search, a screen reader and every viewer. A part with its own
-/// place and length begins where the style changes and after a gap, which keeps the grid in any font.
+/// Writes a row as one text element with real spaces, so that search tools, screen readers and viewers see separate words. Each
+/// style change or gap starts a new span with an explicit position and length, which keeps the grid aligned in any font.
 fn glyphs(out: &mut String, row: &[Cell], y: u32) {
     let mut text = String::new();
     let mut x = MARGIN;
@@ -83,15 +84,15 @@ fn glyphs(out: &mut String, row: &[Cell], y: u32) {
     }
 }
 
-/// Letters of one style, with at most one space between two of them.
+/// A span of characters in one style, with no consecutive spaces.
 struct StyledText {
     x: u32,
     ink: String,
     modifier: Modifier,
     letters: String,
-    /// Columns up to the last letter.
+    /// The number of columns up to the last non-space character.
     columns: u32,
-    /// Spaces since then.
+    /// The number of spaces since the last non-space character.
     blanks: u32,
 }
 
@@ -109,7 +110,7 @@ impl StyledText {
         self.letters.push_str(&symbol.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;"));
     }
 
-    /// `gap` separates it from the next part, if there is a space between them.
+    /// Writes the span, followed by `gap` if a space separates it from the next span.
     fn write(&self, text: &mut String, gap: &str) {
         let gap = if self.blanks > 0 { gap } else { "" };
         let mut style = String::new();
@@ -129,7 +130,7 @@ impl StyledText {
     }
 }
 
-/// Lines and blocks as rectangles that reach the edges of their cell.
+/// Draws a line or block character as shapes that reach the edges of its cell.
 fn shape(symbol: &str, x: u32, y: u32, ink: &str) -> Option<String> {
     let (middle, centre, right, bottom) = (y + HEIGHT / 2, x + WIDTH / 2, x + WIDTH, y + HEIGHT);
     let rect = |x: u32, y: u32, to_x: u32, to_y: u32| {
@@ -137,7 +138,7 @@ fn shape(symbol: &str, x: u32, y: u32, ink: &str) -> Option<String> {
     };
     let level = |from: u32, to: u32| rect(from, middle, to, middle + 1);
     let upright = |from: u32, to: u32| rect(centre, from, centre + 1, to);
-    // A quarter of a circle from the middle of the upper or lower edge to that of the left or right one.
+    // Draws a quarter circle from the middle of the top or bottom edge to the middle of the left or right edge.
     let bend = |edge_y: u32, edge_x: u32| {
         let path = format!("M{centre}.5 {edge_y}Q{centre}.5 {middle}.5 {edge_x} {middle}.5");
         format!("<path d=\"{path}\" fill=\"none\" stroke=\"{ink}\"/>\n")
@@ -174,7 +175,7 @@ fn shape(symbol: &str, x: u32, y: u32, ink: &str) -> Option<String> {
     Some(shapes)
 }
 
-/// Ink, and ground where it is not the picture's own.
+/// Returns a cell's foreground color, and its background color if that differs from the image background.
 fn colours(cell: &Cell) -> (String, Option<String>) {
     let (ink, ground) = (hex(cell.fg), hex(cell.bg));
     if cell.modifier.contains(Modifier::REVERSED) {
@@ -201,7 +202,7 @@ fn hex(colour: Color) -> Option<String> {
     Some(format!("#{red:02x}{green:02x}{blue:02x}"))
 }
 
-/// The colour of one of xterm's 256.
+/// Returns the RGB value of a color in the xterm 256-color palette.
 fn indexed(index: u8) -> (u8, u8, u8) {
     match index {
         0..=15 => (0xD5, 0xDC, 0xE4),

@@ -1,8 +1,8 @@
-//! A buffer as plain text, right-trimmed.
+//! Exports a buffer as plain text without trailing whitespace.
 
 use ratatui_core::buffer::Buffer;
 
-/// The characters of a buffer, one line a row.
+/// Returns the characters of a buffer, one line per row.
 #[must_use]
 pub fn text(buffer: &Buffer) -> String {
     let mut out = String::new();

@@ -1,6 +1,6 @@
-//! The exercises of the course on the page: the tasks, the grader, the hints and the receipt. The answers stay in the browser.
+//! The course on the web page, including tasks, grading, hints and the receipt. The student's answers stay in the browser.
 //!
-//! Those in Rust are left out, since a page has no compiler.
+//! The Rust exercises are omitted, because the web page has no compiler.
 
 use std::collections::BTreeMap;
 
@@ -15,26 +15,26 @@ use crate::learn::receipt::{ENDING, Receipt, is_name};
 use crate::learn::text::explained;
 use crate::learn::{Exercise, Report, RunSpec, StudentAnswer, shop};
 
-/// What the page asks about the course.
+/// A request from the web page about the course.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(tag = "ask", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum CourseRequest {
-    /// The list of exercises.
+    /// Lists the exercises.
     List,
-    /// One exercise. `text`: the answer that the student has, if there is one. `name`: that of the student, which gives other numbers
-    /// and seeds.
+    /// Fetches one exercise. `text` is the student's saved answer, if any. `name` is the student's name, which personalizes the
+    /// numbers and seeds.
     Task {
         id: String,
         text: Option<String>,
         name: String,
     },
-    /// The grade of an answer.
+    /// Grades an answer.
     Grade {
         id: String,
         text: String,
         name: String,
     },
-    /// A hint, from 1.
+    /// Fetches a hint. Hints are numbered from 1.
     Hint {
         id: String,
         number: usize,
@@ -44,7 +44,7 @@ pub enum CourseRequest {
         id: String,
         name: String,
     },
-    /// All answers in one file, for a teacher.
+    /// Bundles all answers into one file for a teacher.
     Receipt {
         name: String,
         answers: BTreeMap<String, String>,
@@ -67,7 +67,7 @@ pub struct ListedExercise {
     pub id: &'static str,
     pub title: String,
     pub minutes: u32,
-    /// Whether it is a piece of the student's own shop.
+    /// Whether the exercise is part of the student's shop project.
     pub is_shop: bool,
 }
 
@@ -77,12 +77,12 @@ pub struct ExerciseTask {
     pub title: String,
     pub minutes: u32,
     pub paragraphs: Vec<String>,
-    /// The answers of several exercises can have one file: all pieces of the shop have.
+    /// The name of the answer file. Several exercises can share one file, as all shop exercises do.
     pub file: String,
-    /// The answer so far.
+    /// The student's current answer.
     pub text: String,
     pub hints: usize,
-    /// The link to the story that it is about; none for the shop, which is the answer itself.
+    /// The link to the exercise's scenario. A shop exercise has no link, because its answer is the scenario.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub story: Option<String>,
 }
@@ -90,19 +90,20 @@ pub struct ExerciseTask {
 #[derive(Clone, Debug, Serialize)]
 pub struct Graded {
     pub is_passed: bool,
-    /// Each goal, and whether it is reached.
+    /// Each goal and whether the answer achieves it.
     pub goals: Vec<(String, bool)>,
-    /// Why the first goal is missed that is: what was found, the rule, the steps.
+    /// The explanation of the first failed goal: the observed result, the rule and the relevant steps.
     pub miss: Vec<(&'static str, String)>,
-    /// What to know about it, after passing.
+    /// A note that is shown after the student passes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    /// The link to the run that shows it.
+    /// The link to the run that demonstrates the result.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link: Option<String>,
 }
 
-/// Answers a request. `texts` gets the scenario of a run that no link could name otherwise.
+/// Handles a course request. If a graded run's scenario is not embedded, its text is added to `texts` so that a link can refer to
+/// it.
 pub(super) fn answer(request: CourseRequest, texts: &mut Texts) -> Result<CourseReply, PageError> {
     match request {
         CourseRequest::List => Ok(CourseReply::List(exercises(None).iter().map(listed).collect())),
@@ -124,7 +125,7 @@ pub(super) fn answer(request: CourseRequest, texts: &mut Texts) -> Result<Course
         }),
         CourseRequest::Receipt { name, answers } => {
             if !is_name(&name) {
-                return Err(PageError::new("a name has letters, digits, `-`, `_` and `.`"));
+                return Err(PageError::new("a name may contain only letters, digits, `-`, `_` and `.`"));
             }
             let receipt = Receipt::with(Some(name.clone()), answers);
             Ok(CourseReply::Receipt(PageDownload { name: format!("{name}{ENDING}"), text: receipt.text() }))
@@ -153,7 +154,7 @@ fn listed(exercise: &Exercise) -> ListedExercise {
 }
 
 fn task(exercise: &Exercise, given: Option<String>) -> ExerciseTask {
-    // A shop that is there grows by what it does not have yet.
+    // If the student already has a shop file, add the parts that it still lacks.
     let grown = |text: String| exercise.shop.as_ref().and_then(|piece| shop::grown(&text, piece)).unwrap_or(text);
     ExerciseTask {
         id: exercise.id,
@@ -177,11 +178,11 @@ fn graded(exercise: &Exercise, report: &Report, texts: &mut Texts) -> Graded {
     }
 }
 
-/// The link to a run of the grader.
+/// Returns the link to a run that the grader performed.
 fn link(run: &RunSpec, texts: &mut Texts) -> String {
     let facts = run.recorded.as_ref().and_then(|recorded| recorded.0.run());
     let Some(facts) = facts else { return FrameLink::of_command(&run.command()).to_string() };
-    // No story makes this run. Its text has the settings and faults of the grader.
+    // No embedded scenario produces this run, so use the recorded text, which includes the grader's settings and faults.
     let file = run.story.replace(".trace", ".toml");
     texts.insert(file.clone(), facts.text.clone());
     let link = FrameLink { story: file, options: vec![("seed".to_owned(), facts.seed.to_string())] };

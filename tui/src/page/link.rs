@@ -1,13 +1,13 @@
-//! A run and a frame of it as the fragment of an address, with the options of `tribunal watch`:
+//! Encodes a run and one of its frames as a URL fragment, using the options of `tribunal watch`:
 //!
 //! ```text
 //! 06-lost-ack?seed=7&set=producer.p1.acks=all&fault=at=2s,crash=b1&at=431&view=messages
 //! ```
 //!
-//! It has only signs that a browser and a chat leave as they are. `+` is a space, and a fault has no quotes and no spaces where they can be
-//! found again.
+//! A link contains only characters that browsers and chat applications leave unchanged. `+` encodes a space. Quotes and spaces are
+//! omitted from a fault if the parser can restore them.
 //!
-//! Invariant: [`FrameLink::parse`] reads what `Display` writes, and the command made from it is the same to the last sign.
+//! Invariant: [`FrameLink::parse`] reads everything that `Display` writes, and the round trip reproduces the command exactly.
 
 use std::fmt::{self, Display, Write as _};
 use std::io::Read as _;
@@ -17,21 +17,21 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
-/// What a link may have after the name of the story. The first ones are options of `tribunal watch`.
+/// The options that may follow the scenario name in a link. All except the last two are options of `tribunal watch`.
 const OPTIONS: [&str; 11] = ["seed", "set", "fault", "choose", "luck", "at", "view", "partition", "follow", "moment", "toml"];
-/// The longest text of a scenario in a link, in bytes. A few kilobytes could otherwise become gigabytes.
+/// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FrameLink {
-    /// An embedded scenario, or a file that the page has.
+    /// The name of an embedded scenario, or of a file that the web page has loaded.
     pub story: String,
-    /// The options in their order.
+    /// The options, in order.
     pub options: Vec<(String, String)>,
 }
 
 impl FrameLink {
-    /// Reads a fragment, with or without its `#`. Errors: what is wrong with it.
+    /// Parses a URL fragment, with or without the leading `#`. Returns an error message if the fragment has an unknown option.
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().trim_start_matches('#');
         let (story, options) = text.split_once('?').unwrap_or((text, ""));
@@ -39,7 +39,7 @@ impl FrameLink {
         for part in options.split('&').filter(|part| !part.is_empty()) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
             if !OPTIONS.contains(&name) {
-                return Err(format!("the link has the unknown part `{name}`; there are: {}", OPTIONS.join(", ")));
+                return Err(format!("unknown option `{name}` in the link; expected one of: {}", OPTIONS.join(", ")));
             }
             let value = decoded(value);
             link.options.push((name.to_owned(), if name == "fault" { long_fault(&value) } else { value }));
@@ -47,7 +47,7 @@ impl FrameLink {
         Ok(link)
     }
 
-    /// The link for a command such as `tribunal watch 06-lost-ack --at 431`.
+    /// Returns the link for a command such as `tribunal watch 06-lost-ack --at 431`.
     #[must_use]
     pub fn of_command(command: &str) -> Self {
         let mut words = shlex::split(command).unwrap_or_default().into_iter().skip(2);
@@ -59,7 +59,7 @@ impl FrameLink {
         Self { story, options }
     }
 
-    /// The value of an option. Of several the last one counts, as on the command line.
+    /// Returns the value of an option. If the option is repeated, the last value wins, as on the command line.
     #[must_use]
     pub fn get(&self, name: &str) -> Option<&str> {
         self.options.iter().rev().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
@@ -89,13 +89,13 @@ fn encoded(text: &str) -> String {
         match byte {
             b' ' => out.push('+'),
             _ if byte.is_ascii_alphanumeric() || b"-._~:,/=@()".contains(&byte) => out.push(char::from(byte)),
-            _ => write!(out, "%{byte:02X}").expect("a String takes every text"),
+            _ => write!(out, "%{byte:02X}").expect("writing to a String cannot fail"),
         }
     }
     out
 }
 
-/// A `%` without two digits after it stays as it is: people write links, too.
+/// Decodes percent-encoded text. A `%` that is not followed by two hex digits is kept, because people also write links by hand.
 fn decoded(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();
@@ -114,13 +114,14 @@ fn decoded(text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// `at = "2s", crash = "b1"` becomes `at=2s,crash=b1`, if [`long_fault`] can undo it.
+/// Shortens `at = "2s", crash = "b1"` to `at=2s,crash=b1`, provided that [`long_fault`] can restore the original.
 fn short_fault(fault: &str) -> String {
     let short = fault.replace(" = ", "=").replace(", ", ",").replace("{ ", "{").replace(" }", "}").replace('"', "");
     if long_fault(&short) == fault { short } else { fault.to_owned() }
 }
 
-/// Puts quotes around the values of a short fault, except around numbers. A fault with quotes is not short.
+/// Restores the spaces and quotes of a shortened fault, leaving numbers unquoted. A fault that already contains quotes is returned
+/// unchanged.
 fn long_fault(short: &str) -> String {
     if short.contains(['"', '\'']) {
         return short.to_owned();
@@ -143,23 +144,23 @@ fn long_fault(short: &str) -> String {
         rest = rest.get(word.len()..).unwrap_or_default();
         let word = word.trim();
         let is_bare = rest.starts_with('=') || word.parse::<i64>().is_ok() || matches!(word, "true" | "false");
-        if is_bare { out.push_str(word) } else { write!(out, "\"{word}\"").expect("a String takes every text") }
+        if is_bare { out.push_str(word) } else { write!(out, "\"{word}\"").expect("writing to a String cannot fail") }
     }
     out
 }
 
-/// A text in few letters that need no encoding.
+/// Compresses a text and encodes it as URL-safe Base64.
 #[must_use]
 pub fn packed(text: &str) -> String {
     let mut bytes = Vec::new();
     let mut packer = DeflateEncoder::new(text.as_bytes(), Compression::best());
-    packer.read_to_end(&mut bytes).expect("memory can be read");
+    packer.read_to_end(&mut bytes).expect("reading from memory cannot fail");
     URL_SAFE_NO_PAD.encode(bytes)
 }
 
-/// Errors: it is not a packed text, or too long.
+/// Decodes a text that [`packed`] produced. Returns an error if the input is corrupt or the text is too long.
 pub fn unpacked(packed: &str) -> Result<String, String> {
-    let damaged = || "the scenario in the link is damaged: was a part of the link cut off?".to_owned();
+    let damaged = || "the scenario in the link is corrupt; check that you copied the whole link".to_owned();
     let bytes = URL_SAFE_NO_PAD.decode(packed).map_err(|_| damaged())?;
     let mut text = Vec::new();
     DeflateDecoder::new(bytes.as_slice()).take(TEXT_MAX + 1).read_to_end(&mut text).map_err(|_| damaged())?;

@@ -1,19 +1,19 @@
-//! The screen for a browser: requests and replies in JSON instead of a terminal's keys and cells.
+//! The browser front end of the terminal UI. JSON requests and replies take the place of a terminal's keys and cells.
 //!
 //! ```text
 //! page.js ── request ──▶ Page ── screen::update ──▶ Model ── screen::frame ──▶ rows of text ── reply ──▶ page.js
 //! ```
 //!
-//! The same page talks to a `Page` in two ways: to one in its own WebAssembly module (`web/`), or to one in the program, over HTTP
-//! (`tribunal open`).
+//! The web page can reach a `Page` in two ways. The `Page` runs either in a WebAssembly module (`web/`) or in the `tribunal open`
+//! process, which serves it over HTTP.
 //!
-//! * [`course`]: the exercises.
-//! * [`link`]: a run and a frame of it as the fragment of an address.
-//! * [`run`](mod@run): the run that a link names.
-//! * [`picture`]: the moving picture, run again with what its reader does.
-//! * [`rows`](mod@rows), [`words`]: a frame for the eye, and in sentences.
+//! * [`course`] serves the exercises.
+//! * [`link`] encodes a run and one of its frames as a URL fragment.
+//! * [`run`](mod@run) executes the run that a link describes.
+//! * [`picture`] reruns the animation with the user's changes.
+//! * [`rows`](mod@rows) converts a frame to styled text, and [`words`] describes a frame for screen readers.
 //!
-//! Invariant: whatever is requested, there is a reply, and the page stays usable.
+//! Invariant: every request gets a reply, and no request leaves the web page unusable.
 
 pub mod course;
 pub mod link;
@@ -42,37 +42,37 @@ use link::{FrameLink, packed};
 use picture::{PictureReply, PictureRequest};
 use run::Texts;
 
-/// The longest link: some chats cut longer ones.
+/// The maximum length of a link. Some chat applications truncate longer links.
 const LINK_MAX: usize = 8_000;
 const SIZE_MAX: (u16, u16) = (400, 200);
 
-/// What the page asks for.
+/// A request from the web page.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(tag = "do", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum PageRequest {
-    /// The list of the embedded scenarios.
+    /// Lists the embedded scenarios.
     Stories,
     /// Opens a link.
     Open { link: String },
-    /// Runs a text that the user has written, with the seed and the settings of the run before.
+    /// Runs a scenario that the user has written, using the seed and settings of the previous run.
     Run { text: String },
-    /// The text of the scenario that is shown, to change it; without a run that of the tour.
+    /// Fetches the text of the current scenario for editing, or the text of the tour if no run is open.
     Text,
-    /// The file that the command needs.
+    /// Fetches the scenario file that the current command needs.
     File,
-    /// A key by its name in the browser: `a`, `ArrowLeft`.
+    /// A key press, identified by the browser's name for the key, such as `a` or `ArrowLeft`.
     Key { key: String, shift: bool },
-    /// A button, by the name of its key.
+    /// A button press, identified by the name of the button's key binding.
     Button { name: String },
     /// A click on a cell.
     Click { column: u16, row: u16 },
-    /// Another size of the frame.
+    /// Resizes the frame.
     Size { columns: u16, rows: u16 },
-    /// Real time has passed, in milliseconds.
+    /// Reports the elapsed wall-clock time, in milliseconds.
     Passed { ms: u64 },
-    /// Something about the exercises.
+    /// A request about the exercises.
     Course { about: CourseRequest },
-    /// The moving picture, with what the reader has chosen.
+    /// Fetches the animation for the user's choices.
     Picture { about: PictureRequest },
 }
 
@@ -85,10 +85,10 @@ pub struct PageReply {
     /// The text of the scenario.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub text: Option<String>,
-    /// A text for the clipboard.
+    /// Text to copy to the clipboard.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub copy: Option<String>,
-    /// A file for the user.
+    /// A file for the user to download.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub save: Option<PageDownload>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -97,32 +97,32 @@ pub struct PageReply {
     pub picture: Option<PictureReply>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<PageError>,
-    /// The user leaves the run.
+    /// Whether the user has closed the run.
     pub leaves: bool,
 }
 
-/// A frame, and what belongs to it.
+/// A rendered frame with its link, command and buttons.
 #[derive(Clone, Debug, Serialize)]
 pub struct ShownFrame {
     pub title: String,
     pub rows: Vec<Vec<rows::RowPiece>>,
-    /// The frame in sentences.
+    /// A description of the frame for screen readers.
     pub says: String,
-    /// The fragment that shows this frame.
+    /// The URL fragment that reproduces this frame.
     pub link: String,
-    /// Why the link does not show it everywhere.
+    /// The reason why the link cannot reproduce the frame in another browser, if any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub link_lacks: Option<String>,
-    /// The command that shows this frame.
+    /// The command that reproduces this frame.
     pub command: String,
-    /// The file that the command needs: a scenario that is not embedded.
+    /// The scenario file that the command needs if the scenario is not embedded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub file: Option<String>,
     pub buttons: Vec<Button>,
     pub is_playing: bool,
-    /// Whether keys are text now: a phone needs its keyboard.
+    /// Whether the UI expects text input, in which case a phone must show its keyboard.
     pub takes_text: bool,
-    /// What text is asked for.
+    /// A description of the expected text input.
     #[serde(skip_serializing_if = "str::is_empty")]
     pub asks: &'static str,
 }
@@ -130,9 +130,9 @@ pub struct ShownFrame {
 #[derive(Clone, Debug, Serialize)]
 pub struct Button {
     pub name: String,
-    /// On the button.
+    /// The text on the button.
     pub text: String,
-    /// What the key does, in a word. Empty: the key tells it, such as an arrow.
+    /// A short label for the key's action. The label is empty if the key is self-explanatory, such as an arrow.
     pub word: String,
     pub help: String,
 }
@@ -144,7 +144,7 @@ pub struct StoryList {
     pub stories: Vec<ListedStory>,
 }
 
-/// A story, with what its small picture shows.
+/// A scenario with the data for its thumbnail.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct ListedStory {
     pub name: String,
@@ -152,7 +152,7 @@ pub struct ListedStory {
     pub producers: usize,
     pub brokers: u16,
     pub consumers: usize,
-    /// The kinds of its faults, a word each.
+    /// The kinds of faults in the scenario, one word each.
     pub faults: Vec<&'static str>,
 }
 
@@ -162,14 +162,15 @@ pub struct PageDownload {
     pub text: String,
 }
 
-/// Why a request cannot be met.
+/// The reason why a request failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PageError {
     pub message: String,
-    /// What to do about it.
+    /// A suggestion for fixing the error.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub help: Option<String>,
-    /// The wrong part of the text that was run, as a browser counts letters: its line from 1, its start and its end.
+    /// The location of the error in the scenario text. The fields are the 1-based line number and the start and end offsets in
+    /// UTF-16 code units.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(rename = "place")]
     pub span: Option<(u32, usize, usize)>,
@@ -197,7 +198,7 @@ impl From<Mistake> for PageError {
     }
 }
 
-/// One tab of a browser.
+/// The state of one browser tab.
 #[derive(Clone, Debug)]
 pub struct Page {
     model: Option<Model>,
@@ -212,22 +213,22 @@ impl Default for Page {
 }
 
 impl Page {
-    /// A page that also knows a file.
+    /// Creates a page with one scenario file already loaded.
     #[must_use]
     pub fn with_file(name: &str, text: &str) -> Self {
         Self { texts: Texts::from([(name.to_owned(), text.to_owned())]), ..Self::default() }
     }
 
-    /// Answers a request in JSON.
+    /// Handles a JSON request and returns a JSON reply.
     pub fn answer(&mut self, request: &str) -> String {
         let reply = match serde_json::from_str(request) {
             Ok(request) => self.handle(request),
             Err(error) => PageReply {
-                error: Some(PageError::new(format!("this request is not understood: {error}"))),
+                error: Some(PageError::new(format!("invalid request: {error}"))),
                 ..PageReply::default()
             },
         };
-        serde_json::to_string(&reply).expect("a reply has only texts and numbers")
+        serde_json::to_string(&reply).expect("a reply contains only strings and numbers")
     }
 
     pub fn handle(&mut self, request: PageRequest) -> PageReply {
@@ -273,7 +274,7 @@ impl Page {
             }
             PageRequest::Button { name } => self.update(|model| {
                 let button = buttons(model).into_iter().find(|(binding, _)| binding.name == name);
-                // A choice of a question has its letter.
+                // The button for a question's choice is named after the choice's letter.
                 let letter = || keys::message(pressed(&name, false)?, &model.overlay);
                 button.map(|(binding, _)| (binding.action)()).or_else(letter)
             }),
@@ -297,7 +298,7 @@ impl Page {
     }
 
     fn open(&mut self, link: &str) -> Result<(), PageError> {
-        // After an error the run before stays, so that the page has something to show.
+        // On an error, keep the previous run so that the web page still has something to show.
         let link = FrameLink::parse(link)?;
         let mut model = run::open(&link, &mut self.texts)?;
         if link.get("at").is_none() && link.get("moment").is_none() && model.fork.is_none() {
@@ -310,7 +311,7 @@ impl Page {
     fn run(&mut self, text: String) -> Result<(), PageError> {
         let scenario = Scenario::read(&text, "scenario.toml")?;
         let before = self.model.as_ref().map(|model| FrameLink::of_command(&model.command())).unwrap_or_default();
-        // The text has the faults and choices of the run before.
+        // The scenario text already contains the faults and choices of the previous run.
         let options = before.options.into_iter().filter(|(option, _)| matches!(option.as_str(), "seed" | "set")).collect();
         let story = match embedded(&scenario.name) {
             Some((name, known)) if known == text => name.to_owned(),
@@ -325,28 +326,28 @@ impl Page {
     }
 
     fn update(&mut self, message: impl FnOnce(&Model) -> Option<ScreenMessage>) -> Result<(), PageError> {
-        let Some(model) = &mut self.model else { return Err(PageError::new("no run is open: choose a story")) };
+        let Some(model) = &mut self.model else { return Err(PageError::new("no run is open; choose a scenario first")) };
         if let Some(message) = message(model) {
             screen::update(model, message);
         }
         Ok(())
     }
 
-    /// Does what the model leaves to its surface.
+    /// Performs the side effects that the model has requested.
     fn carry_out(&mut self, reply: &mut PageReply) {
         let Some(model) = &mut self.model else { return };
         reply.leaves = std::mem::take(&mut model.is_done);
         match model.effect.take() {
             Some(ScreenEffect::Save { name, text }) => {
                 let name = format!("{name}.toml");
-                model.notice = Some(format!("downloaded: tribunal run {name}, tribunal watch {name}"));
+                model.notice = Some(format!("downloaded; use `tribunal run {name}` or `tribunal watch {name}`"));
                 reply.save = Some(PageDownload { name, text });
             }
             Some(ScreenEffect::Copy(text)) => {
                 model.notice = Some(format!("copied: {text}"));
                 reply.copy = Some(text);
             }
-            // A page has one thread, which would stand still for all that time.
+            // The web page has only one thread, so a long analysis would freeze it.
             Some(ScreenEffect::Shrink) => model.notice = Some(in_a_terminal(model, "tribunal shrink", "")),
             Some(ScreenEffect::Doom) => model.notice = Some(in_a_terminal(model, "tribunal explain", " --doom")),
             None => {}
@@ -384,45 +385,46 @@ impl Page {
         })
     }
 
-    /// The scenario that is shown, by its name and text, if it is not embedded.
+    /// Returns the file name and text of the current scenario if the scenario is not embedded.
     fn file(&self, model: &Model) -> Option<(&str, &str)> {
         let story = FrameLink::of_command(&model.recording.command).story;
         self.texts.get_key_value(&story).map(|(name, text)| (name.as_str(), text.as_str()))
     }
 
-    /// The link to the frame, and what it lacks.
+    /// Returns the link to the frame, and a warning if the link cannot include the scenario.
     fn link(&self, model: &Model) -> (String, Option<String>) {
         let mut link = FrameLink::of_command(&model.command());
         if let Some(index) = model.guide.index.filter(|_| model.moment().is_some()) {
             link = link.with("moment", (index + 1).to_string());
         }
         let Some((name, text)) = self.file(model) else { return (link.to_string(), None) };
-        // A longer text would be packed in vain at each step.
+        // A longer text cannot fit in a link, so avoid compressing it at every step.
         if text.len() <= 10 * LINK_MAX {
             let whole = link.clone().with("toml", packed(text)).to_string();
             if whole.len() <= LINK_MAX {
                 return (whole, None);
             }
         }
-        let lacks = format!("{name} is too long for a link: send the file with the command.");
+        let lacks = format!("{name} is too long to include in a link. Share the file together with the command instead.");
         (link.to_string(), Some(lacks))
     }
 }
 
-/// What an open prompt asks for. Empty: there is none.
+/// Describes the input that the open prompt expects. Returns an empty string if no prompt is open.
 fn prompt_of(overlay: &ScreenOverlay) -> &'static str {
     match overlay {
-        ScreenOverlay::GoTo(_) => "A step, a time or a record: 412, 1.284s, orders-0@1, key=E",
-        ScreenOverlay::Search(_) => "A text in an event or a record",
-        ScreenOverlay::Setting(_) => "A setting for the whole run: producer.p1.acks=all",
+        ScreenOverlay::GoTo(_) => "Enter a step, time or record, such as 412, 1.284s, orders-0@1 or key=E",
+        ScreenOverlay::Search(_) => "Enter text to find in events and records",
+        ScreenOverlay::Setting(_) => "Enter a setting for the whole run, such as producer.p1.acks=all",
         _ => "",
     }
 }
 
-/// Keys that a reader without a keyboard would miss, with a word: in a browser Tab moves the focus.
+/// Extra buttons, with labels, for users who have no keyboard. `Tab` needs a button in any case, because a browser uses that key to
+/// move the focus.
 const MISSED: [(&str, &str); 3] = [("Tab", "pane"), ("z", "zoom"), ("S", "save")];
 
-/// All keys that the situation offers, each with its word.
+/// Returns all keys that are currently offered, each with its label.
 fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
     let offered = offers(model);
     let mut buttons: Vec<_> =
@@ -433,7 +435,7 @@ fn buttons(model: &Model) -> Vec<(&'static Binding, &'static str)> {
             let binding = BINDINGS.iter().find(|binding| binding.context == KeyContext::Screen && binding.name == *name)?;
             Some((binding, *word))
         });
-        // Before help and quit.
+        // Insert the extra buttons before the help and quit buttons.
         let end = buttons.len().saturating_sub(2);
         buttons.splice(end..end, missed.collect::<Vec<_>>());
     }
@@ -468,7 +470,7 @@ fn listed(choice: Choice) -> ListedStory {
     ListedStory { producers, brokers: scenario.cluster.brokers, consumers, faults: faults.into_iter().collect(), ..listed }
 }
 
-/// The key for a name of the browser. `None`: it has no meaning.
+/// Converts a browser's key name to a key. Returns `None` if the key is not supported.
 fn pressed(name: &str, shift: bool) -> Option<PressedKey> {
     let mut letters = name.chars();
     if let (Some(letter), None) = (letters.next(), letters.next()) {
@@ -494,10 +496,10 @@ fn pressed(name: &str, shift: bool) -> Option<PressedKey> {
 #[cfg(test)]
 mod tests;
 
-/// What a page cannot do, as a command.
+/// Returns a notice with the terminal command for an operation that the web page cannot perform.
 fn in_a_terminal(model: &Model, command: &str, options: &str) -> String {
     format!(
-        "this takes a while, so a page does not do it. In a terminal: {}{options}",
+        "this takes too long to run in a browser; in a terminal, run {}{options}",
         model.recording.command.replacen("tribunal watch", command, 1)
     )
 }

@@ -1,4 +1,4 @@
-//! A frame as rows of pieces of text. Each piece has one style, and a page draws it as one element.
+//! Converts a frame to rows of styled text. The web page draws each piece of a row as one HTML element.
 
 use ratatui_core::buffer::{Buffer, Cell};
 use ratatui_core::style::Modifier;
@@ -6,11 +6,11 @@ use serde::Serialize;
 
 use crate::screen::theme;
 
-/// A piece of a row.
+/// A run of text in one style.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RowPiece {
     pub text: String,
-    /// Classes of the page's style sheet: `f-leader b-bar strong`.
+    /// The CSS classes of the piece, such as `f-leader b-bar strong`.
     pub class: String,
 }
 
@@ -24,7 +24,8 @@ fn row(cells: &[Cell]) -> Vec<RowPiece> {
     let mut is_open = false;
     for cell in cells {
         let class = class(cell);
-        // A page has these signs from another font, in which they may be wider than a column: each is an element with a fixed width.
+        // The browser takes these symbols from a fallback font, where they may be wider than one column. Each symbol therefore gets
+        // its own fixed-width element.
         let is_sign = !cell.symbol().chars().all(|sign| matches!(sign, ' '..='~' | '\u{a0}'..='\u{24f}' | '\u{2500}'..='\u{259f}'));
         match pieces.last_mut().filter(|piece| is_open && !is_sign && piece.class == class) {
             Some(piece) => piece.text.push_str(cell.symbol()),
@@ -39,7 +40,7 @@ fn row(cells: &[Cell]) -> Vec<RowPiece> {
 }
 
 fn class(cell: &Cell) -> String {
-    // A cell that a window has cleared has no colours, which means those of the page.
+    // A cell that an overlay has cleared has no colors, so it uses the page's default colors.
     let mut class = format!("f-{}", theme::role(cell.fg).unwrap_or("text"));
     if let Some(ground) = theme::role(cell.bg).filter(|ground| *ground != "ink") {
         class += &format!(" b-{ground}");

@@ -1,4 +1,4 @@
-//! Runs the scenario of a link, and opens the frame that it names.
+//! Runs the scenario in a link and opens the frame that the link selects.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,17 +16,17 @@ use crate::screen::record::{TooLong, record as record_run};
 use crate::screen::{Model, Recording, ViewKind};
 use crate::stories::suggestion;
 
-/// The most events of a run. With all indexes an event takes about 400 bytes, a page may have 2 GiB, and a run with a change that was tried
-/// stands beside the one without it.
+/// The maximum number of events in a run. An event takes about 400 bytes including all indexes, the web page has at most 2 GiB, and
+/// a modified run is kept in memory alongside the original.
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
-/// The options of a link that decide about the run. The others choose a frame of it.
+/// The link options that determine the run. The other options select a frame of that run.
 const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "luck"];
 
-/// The texts of scenarios that are not embedded, by the names in their links.
+/// The texts of scenarios that are not embedded, keyed by the names used in their links.
 pub type Texts = BTreeMap<String, String>;
 
-/// Opens a link. A scenario that it carries is added to `texts`.
+/// Opens a link. If the link contains a scenario, the scenario is added to `texts`.
 pub fn open(link: &FrameLink, texts: &mut Texts) -> Result<Model, PageError> {
     if let Some(packed) = link.get("toml") {
         texts.insert(link.story.clone(), unpacked(packed)?);
@@ -57,7 +57,7 @@ pub fn open(link: &FrameLink, texts: &mut Texts) -> Result<Model, PageError> {
     Ok(model)
 }
 
-/// The scenario of a name, with its full name.
+/// Returns the full name and contents of the scenario with the given name.
 fn scenario(name: &str, texts: &Texts) -> Result<(String, Scenario), PageError> {
     if let Some(text) = texts.get(name) {
         return Ok((name.to_owned(), Scenario::read(text, name)?));
@@ -65,8 +65,8 @@ fn scenario(name: &str, texts: &Texts) -> Result<(String, Scenario), PageError> 
     match embedded(name) {
         Some((full, text)) => Ok((full.to_owned(), Scenario::read(text, &format!("{full}.toml"))?)),
         None if name.ends_with(".toml") => Err(PageError {
-            help: Some("paste its text with “Edit”".to_owned()),
-            ..PageError::new(format!("the link names the file {name}, which is not in the link"))
+            help: Some("click “Edit” and paste the contents of the file".to_owned()),
+            ..PageError::new(format!("the link refers to the file {name} but does not contain it"))
         }),
         None => Err(PageError { help: Some(suggestion(name)), ..PageError::new(format!("there is no scenario `{name}`")) }),
     }
@@ -75,7 +75,7 @@ fn scenario(name: &str, texts: &Texts) -> Result<(String, Scenario), PageError> 
 fn with(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, PageError> {
     let changed: Result<Scenario, Mistake> = match option {
         "set" => {
-            let (key, value) = value.split_once('=').ok_or_else(|| format!("`{value}` is not a setting: write KEY=VALUE"))?;
+            let (key, value) = value.split_once('=').ok_or_else(|| format!("invalid setting `{value}`: expected KEY=VALUE"))?;
             scenario.with_settings(&[(key.trim().to_owned(), value.trim().to_owned())])
         }
         "fault" => scenario.with_fault(value),
@@ -86,34 +86,34 @@ fn with(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, Page
     Ok(changed?)
 }
 
-/// Reads a seed, in hexadecimal or decimal.
+/// Parses a hexadecimal or decimal seed.
 fn seed(text: &str) -> Result<u64, String> {
     let hexadecimal = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
     let parsed = hexadecimal.map_or_else(|| text.parse(), |digits| u64::from_str_radix(digits, 16));
-    parsed.map_err(|_| format!("`{text}` is not a seed: write a number such as 10775 or 0x2a17"))
+    parsed.map_err(|_| format!("invalid seed `{text}`: expected a number such as 10775 or 0x2a17"))
 }
 
-/// Runs a scenario, unless the run is too large for a page.
+/// Runs a scenario. Returns an error if the run is too large for the web page.
 fn record(scenario: Scenario, seed: Option<u64>) -> Result<Recording, PageError> {
     let seed = seed.unwrap_or(scenario.seed);
     let recorded = record_run(scenario, seed, EVENTS_MAX);
     recorded.map(|(recording, _)| recording).map_err(|TooLong { most }| PageError {
-        help: Some("shorten its `duration`, lower a `rate`, or use `tribunal run`, which has no limit".to_owned()),
-        ..PageError::new(format!("the run has more than {most} events, which is too much for a page"))
+        help: Some("shorten the `duration`, lower a `rate`, or use `tribunal run`, which has no limit".to_owned()),
+        ..PageError::new(format!("the run has more than {most} events, which is too many for a browser"))
     })
 }
 
-/// Moves to the frame that a link names.
+/// Moves to the frame that a link selects.
 fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
-    // Also for a link with another step: the screen has to know where the run begins for a reader. Two futures begin at their first
-    // difference, where they are already.
+    // Compute the opening position even if the link selects another step, because the UI needs to know that position. A comparison
+    // of two runs is already at its opening position, which is the first difference.
     if model.fork.is_none() {
         model.move_to_opening();
     }
     if let Some(name) = link.get("view") {
         let view = ViewKind::ALL.into_iter().find(|view| view.option() == name);
         let names = || ViewKind::ALL.map(ViewKind::option).join(", ");
-        model.shows = view.ok_or_else(|| format!("there is no view `{name}`; there are: {}", names()))?;
+        model.shows = view.ok_or_else(|| format!("there is no view `{name}`; expected one of: {}", names()))?;
     }
     if let Some(name) = link.get("partition") {
         let index = model.recording.partitions.iter().position(|partition| partition.name == name);
@@ -131,7 +131,7 @@ fn show(model: &mut Model, link: &FrameLink) -> Result<(), PageError> {
     if let Some(text) = link.get("moment") {
         let moments = model.recording.guide.moments.len();
         let index = text.parse::<usize>().ok().and_then(|number| number.checked_sub(1)).filter(|index| *index < moments);
-        model.open_moment(index.ok_or_else(|| format!("the guide has no moment `{text}`: it has {moments}"))?);
+        model.open_moment(index.ok_or_else(|| format!("the guide has no stop `{text}`; the number of stops is {moments}"))?);
     }
     Ok(())
 }

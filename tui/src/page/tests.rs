@@ -1,4 +1,4 @@
-//! The page without a browser: requests, and the frames and links that come back.
+//! Tests the web page's back end without a browser, by sending requests and checking the returned frames and links.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use super::*;
@@ -26,7 +26,7 @@ fn text(shown: &ShownFrame) -> String {
     shown.rows.iter().map(|row| row.iter().map(|piece| piece.text.as_str()).collect::<String>() + "\n").collect()
 }
 
-/// The frame that a link shows in another browser.
+/// Returns the frame that a link shows in a different browser.
 fn elsewhere(shown: &ShownFrame) -> ShownFrame {
     open(&mut Page::default(), &shown.link)
 }
@@ -49,7 +49,7 @@ fn a_fault_that_was_tried_is_in_the_link() {
     let tried = press(&mut page, &["ArrowRight", "f", "Enter"]);
     assert!(tried.link.starts_with("00-tour?fault=at=") && tried.link.ends_with("&view=futures"), "{}", tried.link);
     assert_eq!(elsewhere(&tried).command, tried.command);
-    // A notice tells of the new fault, until the next key.
+    // A notice about the new fault stays visible until the next key press.
     let tried = press(&mut page, &["ArrowRight"]);
     assert_eq!(text(&elsewhere(&tried)), text(&tried));
 }
@@ -64,7 +64,7 @@ fn a_question_is_opened_by_a_link_and_read_out() {
     assert_eq!(text(&elsewhere(&question)), text(&question));
     assert_eq!((question.buttons[0].name.as_str(), question.buttons[0].word.as_str()), ("a", "0"));
     let answered = ask(&mut page, PageRequest::Button { name: "a".to_owned() }).shown.expect("a run is shown");
-    assert!(answered.says.starts_with("Right.") || answered.says.starts_with("Not "), "{}", answered.says);
+    assert!(answered.says.starts_with("Correct.") || answered.says.starts_with("The answer is not "), "{}", answered.says);
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn an_edited_scenario_runs_and_travels_in_the_link() {
 #[test]
 fn a_scenario_that_is_too_long_for_a_link_is_a_file() {
     let mut page = Page::default();
-    // Numbers without a pattern, which cannot be packed.
+    // Use numbers without a pattern so that the text does not compress well.
     let numbers =
         |count: u64| (1..count).map(|number| format!("# {:x}\n", number.wrapping_mul(0x9E37_79B9_7F4A_7C15))).collect::<String>();
     for count in [1_000, 10_000] {
@@ -121,13 +121,13 @@ fn bad_links_say_what_is_wrong() {
         format!("{} {}", problem.message, problem.help.unwrap_or_default())
     };
     assert!(error("06-lost-hack").contains("did you mean `06-lost-ack`"));
-    assert!(error("06-lost-ack?at=999999").contains("there is no step 999999: the last one is"));
+    assert!(error("06-lost-ack?at=999999").contains("there is no step 999999: the last step is"));
     assert!(error("06-lost-ack?view=sideways").contains("there is no view"));
-    assert!(error("06-lost-ack?moment=40").contains("the guide has no moment `40`"));
+    assert!(error("06-lost-ack?moment=40").contains("the guide has no stop `40`"));
     assert!(error("06-lost-ack?fault=crash=b9,at=1s").contains("b9"));
-    assert!(error("mine.toml").contains("which is not in the link"));
-    assert!(error("mine.toml?toml=abc").contains("damaged"));
-    assert!(error("06-lost-ack?colour=red").contains("unknown part `colour`"));
+    assert!(error("mine.toml").contains("but does not contain it"));
+    assert!(error("mine.toml?toml=abc").contains("corrupt"));
+    assert!(error("06-lost-ack?colour=red").contains("unknown option `colour`"));
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn a_run_that_grows_too_large_is_stopped() {
     assert!(problem.message.contains("more than 500000 events"), "{}", problem.message);
 }
 
-/// Asks about the course.
+/// Sends a course request and returns the reply.
 fn about(page: &mut Page, question: CourseRequest) -> CourseReply {
     ask(page, PageRequest::Course { about: question }).course.expect("there is an answer")
 }
@@ -154,7 +154,7 @@ fn an_exercise_is_graded_on_the_page_and_its_run_opens() {
         };
         let question = CourseRequest::Grade { id: id.to_owned(), text: task.text, name: String::new() };
         let CourseReply::Graded(graded) = about(&mut page, question) else { panic!("it is a grade") };
-        // Both a story with the student's settings and the student's own shop.
+        // The link must open both for a scenario with the student's settings and for the student's own shop.
         let link = graded.link.clone().expect("a run shows it");
         assert!(ask(&mut page, PageRequest::Open { link }).shown.is_some(), "{id}");
         graded
@@ -177,7 +177,7 @@ fn the_receipt_of_the_page_is_that_of_the_program() {
     assert_eq!(receipt, crate::learn::receipt::Receipt::with(Some("alice".to_owned()), answers.clone()));
     let problem =
         refused(&mut Page::default(), PageRequest::Course { about: CourseRequest::Receipt { name: "../x".to_owned(), answers } });
-    assert!(problem.message.contains("a name has letters"), "{problem:?}");
+    assert!(problem.message.contains("a name may contain only letters"), "{problem:?}");
 }
 
 #[test]
@@ -210,7 +210,7 @@ fn a_button_does_what_its_key_does() {
     assert_eq!(press(&mut page, &["ArrowLeft"]).link, shown.link);
 }
 
-/// The colours of the style sheet: those of the dark theme, then those of the light one.
+/// Returns the colors in the style sheet, with the dark theme first and the light theme second.
 fn colours() -> Vec<(&'static str, ratatui_core::style::Color)> {
     let style = include_str!("../../page/page.css");
     let declared = style.lines().filter_map(|line| line.trim().strip_prefix("--")?.strip_suffix(';')?.split_once(": #"));

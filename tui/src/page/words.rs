@@ -1,4 +1,4 @@
-//! What a frame says in sentences, for those who do not see it: the page reads them out at each step.
+//! Describes a frame in sentences. The web page passes the description to screen readers at each step.
 
 use tribunal::guide::Question;
 use tribunal::ids::ProcessId;
@@ -16,15 +16,15 @@ pub fn narration(model: &Model) -> String {
         ScreenOverlay::WhatIf(menu) => {
             let target = menu.targets.get(menu.target).map_or("", |(name, _)| name.as_str());
             return match menu.entry() {
-                Some(MenuEntry::Setting(change)) => format!("What if, from the start, {}?", change.text),
-                Some(MenuEntry::AnySetting) => "What if: any other setting.".to_owned(),
+                Some(MenuEntry::Setting(change)) => format!("What if the run starts with {}?", change.text),
+                Some(MenuEntry::AnySetting) => "What if you change any other setting?".to_owned(),
                 Some(MenuEntry::Fault(change)) => format!("What if, after {}, {target} {}?", model.now(), change.text),
                 None => String::new(),
             };
         }
         ScreenOverlay::Setting(prompt) => {
             let refused = prompt.refused.as_ref().map_or_else(String::new, |why| format!(" {why}."));
-            return format!("A setting, as KEY=VALUE: {}.{refused}", prompt.text);
+            return format!("Enter a setting as KEY=VALUE: {}.{refused}", prompt.text);
         }
         ScreenOverlay::None
         | ScreenOverlay::Help
@@ -53,13 +53,13 @@ pub fn narration(model: &Model) -> String {
     sentences.join(" ")
 }
 
-/// The text of the moment, with its question or the answer.
+/// Returns the text of the current guide stop with its question, or the answer to that question.
 fn guide(model: &Model) -> Vec<String> {
     let Some(moment) = model.moment() else { return Vec::new() };
     let result = model.guide.index.and_then(|index| model.guide.results.get(&index));
     match (&moment.question, result) {
         (Some(question), Some(QuestionResult::Answered(reply))) => {
-            let verdict = if reply.is_right { "Right.".to_owned() } else { format!("Not {}.", reply.chosen) };
+            let verdict = if reply.is_right { "Correct.".to_owned() } else { format!("The answer is not {}.", reply.chosen) };
             vec![verdict, question.answer.statement.clone(), question.answer.reason.clone()]
         }
         (Some(question), None) => vec![moment.text.clone(), question_text(question)],

@@ -1,6 +1,5 @@
-//! The blocks of a page: a screen as a picture in colours, long code folded after its first lines, and all other text as it is.
-//!
-//! Called by: [`super::events`].
+//! Renders the code blocks of a book page. A terminal UI frame becomes a color image, long code is collapsed after its first lines,
+//! and all other blocks are left unchanged.
 
 use std::fmt::Write;
 
@@ -13,12 +12,12 @@ use crate::page::run;
 use crate::screen::theme::Look;
 use crate::screen::{Model, snapshot};
 
-/// How many lines of folded code are seen.
+/// The number of lines that stay visible in a collapsed code block.
 const SEEN: usize = 5;
-/// Code up to this length is shown whole: a line to open it would save nothing.
+/// The maximum number of lines in a code block that is not collapsed. Collapsing a shorter block would save no space.
 const WHOLE: usize = 10;
 
-/// A fenced block as HTML. `frame`: the command that draws it, if it is a frame of the screen.
+/// Renders a fenced code block as HTML. If the block shows a terminal UI frame, `frame` is the link that reproduces the frame.
 pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>) -> String {
     if let Some(picture) = frame.and_then(|link| picture(link, text)) {
         return picture;
@@ -28,7 +27,7 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>) -> St
     if !matches!(language, "rust" | "toml") || lines.len() <= WHOLE {
         return format!("<pre><code{class}>{}</code></pre>\n", escaped(text));
     }
-    // Not an empty line at the end of what is seen.
+    // The visible part should not end with a blank line.
     let seen = (1..=SEEN).rev().find(|count| lines.get(count - 1).is_some_and(|line| !line.trim().is_empty())).unwrap_or(SEEN);
     let (seen, rest) = lines.split_at(seen);
     let mut folded = format!("<pre class=\"folded\"><code{class}>{}</code></pre>\n", escaped(&seen.concat()));
@@ -41,7 +40,7 @@ pub(super) fn block(language: &str, text: &str, frame: Option<&FrameLink>) -> St
     folded
 }
 
-/// A frame of the screen in colours. `None`: the command shows another one by now.
+/// Renders a terminal UI frame in color. Returns `None` if the link no longer produces the frame that the page shows.
 fn picture(link: &FrameLink, text: &str) -> Option<String> {
     let lines = u16::try_from(text.lines().count()).ok()?;
     let model = run::open(link, &mut run::Texts::new()).ok()?;
@@ -50,16 +49,16 @@ fn picture(link: &FrameLink, text: &str) -> Option<String> {
         return None;
     }
     let svg = print(Format::Svg, Look::default());
-    // Scales to the width of a phone. The sentence stands for the picture where there is none.
+    // The image scales to the width of a phone. The label serves as alternative text.
     let svg = svg.replacen("<svg ", &format!("<svg role=\"img\" aria-label=\"{}\" ", described(link, &model)), 1);
     Some(format!("<figure class=\"frame\">\n{svg}</figure>\n"))
 }
 
-/// Whether two frames are alike, apart from blanks at the ends of lines.
+/// Returns whether two frames are equal, ignoring trailing whitespace.
 fn is_same(one: &str, other: &str) -> bool {
     one.lines().map(str::trim_end).eq(other.lines().map(str::trim_end))
 }
 
 fn described(link: &FrameLink, model: &Model) -> String {
-    escaped(&format!("The screen of tribunal watch {} at {}", link.story, model.now())).replace('"', "&quot;")
+    escaped(&format!("Screenshot of tribunal watch {} at {}", link.story, model.now())).replace('"', "&quot;")
 }

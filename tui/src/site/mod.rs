@@ -1,13 +1,13 @@
-//! The book as web pages that need no network: `tribunal book --open`.
+//! Renders the book as offline web pages for `tribunal book --open`.
 //!
-//! The pages are rendered from the Markdown that is built into the library, so every installed program has the book of its own version.
-//! mdBook renders the same pages; addresses and anchors are equal in both. A page that has moved leaves a file that leads to the new one.
+//! The pages are rendered from the Markdown embedded in the library, so an installed binary always has the book for its own
+//! version. mdBook renders the same pages with the same URLs and anchors. A page that has moved leaves a redirect to its new
+//! location.
 //!
-//! What a reader may want to guess first stands behind a line to open: the rest of the chapter, from the heading after "Predict first" on.
+//! To let readers make a prediction first, the rest of a chapter is collapsed, starting at the heading after "Predict first".
 //!
-//! Below a command that runs a story stands a link to that moment of it, if the page with the cluster ([`crate::page`]) is near.
-//!
-//! Called by: `commands/book`, `commands/open`.
+//! If the interactive web page ([`crate::page`]) is available, each command that runs a scenario is followed by a link that opens
+//! the run there.
 
 mod blocks;
 mod search;
@@ -21,12 +21,12 @@ use tribunal::scenario::embedded;
 use crate::page::link::FrameLink;
 use crate::page::picture::PICTURE;
 
-/// A picture as an address that holds it.
+/// Encodes an SVG image as a data URL.
 fn data_address(svg: &str) -> String {
     format!("data:image/svg+xml;base64,{}", STANDARD.encode(svg))
 }
 
-/// The first page, which a web server shows for the folder.
+/// The index page, which a web server returns for the directory.
 const INDEX: &str = "index.html";
 const STYLE: &str = "book.css";
 const SCRIPT: &str = "book.js";
@@ -34,28 +34,29 @@ const SCRIPT: &str = "book.js";
 /// A file of the site.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct File {
-    /// Below the folder of the site, with `/`.
+    /// The path relative to the site's directory, with `/` as the separator.
     pub path: String,
     pub text: String,
 }
 
-/// What is beside the book.
+/// The optional resources that are served alongside the book.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Beside<'a> {
-    /// The page with the cluster, seen from the first page of the book, such as `../index.html`.
+    /// The URL of the interactive web page relative to the book's first page, such as `../index.html`.
     pub page: Option<&'a str>,
-    /// A script for every page, by its absolute address.
+    /// The absolute URL of a script to include in every page.
     pub script: Option<&'a str>,
 }
 
-/// All files of the book.
+/// Returns all files of the book.
 pub fn files(beside: Beside<'_>) -> impl Iterator<Item = File> {
     let others = [STYLE, SCRIPT, search::FILE, INDEX].map(str::to_owned);
     let pages = PAGES.iter().map(|(name, _)| *name).chain(moved().map(|page| page.old)).map(path_of);
     others.into_iter().chain(pages).filter_map(move |path| file(&path, beside))
 }
 
-/// One file of the book. A page runs the stories that it shows, so a server makes only the one that is asked for.
+/// Returns one file of the book. Rendering a page runs the scenarios that the page shows, so a server should render only the
+/// requested file.
 #[must_use]
 pub fn file(path: &str, beside: Beside<'_>) -> Option<File> {
     let path = if path.is_empty() { INDEX } else { path };
@@ -72,7 +73,7 @@ pub fn file(path: &str, beside: Beside<'_>) -> Option<File> {
     Some(File { path: path.to_owned(), text })
 }
 
-/// A page that leads on to another one. The script takes the anchor of the old address along, which a refresh drops.
+/// Returns a page that redirects to another page. The script preserves the anchor of the old URL, which a meta refresh would drop.
 fn redirect(moved: MovedPage) -> String {
     let root = "../".repeat(moved.old.matches('/').count());
     let anchor = moved.anchor.map(|anchor| format!("#{anchor}")).unwrap_or_default();
@@ -84,10 +85,10 @@ fn redirect(moved: MovedPage) -> String {
     )
 }
 
-/// The file of a page with this name, as in [`PAGES`].
+/// Returns the file path for a page name from [`PAGES`].
 #[must_use]
 pub fn path_of(name: &str) -> String {
-    // As mdBook names it.
+    // Use the same file name as mdBook.
     let name = name.strip_suffix("README").map_or_else(|| name.to_owned(), |folder| format!("{folder}index"));
     format!("{name}.html")
 }
@@ -99,7 +100,7 @@ fn page(name: &str, markdown: &str, beside: Beside<'_>) -> String {
     let runs = beside.page.map(|page| format!("{root}{page}"));
     html::push_html(&mut body, events(markdown, runs.as_deref()).into_iter());
     let start =
-        runs.map(|page| format!("<a class=\"start\" href=\"{page}\">The picture, stories and exercises</a>\n")).unwrap_or_default();
+        runs.map(|page| format!("<a class=\"start\" href=\"{page}\">Animation, scenarios and exercises</a>\n")).unwrap_or_default();
     let script = beside.script.map_or_else(String::new, |script| format!("<script src=\"{script}\" defer></script>\n"));
     format!(
         "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
@@ -122,7 +123,8 @@ fn title_of(name: &str) -> &'static str {
     contents().find_map(title).unwrap_or("Tribunal")
 }
 
-/// Below the text on a narrow screen, where a link at the top leads to it; beside the text on a wide one.
+/// Renders the table of contents. On a wide screen, the table appears next to the text. On a narrow screen, it appears below the
+/// text, with a link at the top of the page.
 fn table_of_contents(current: &str, root: &str) -> String {
     let mut list = String::from("<nav id=\"chapters\" aria-label=\"Chapters\">\n<ul>\n");
     for entry in contents() {
@@ -137,7 +139,7 @@ fn table_of_contents(current: &str, root: &str) -> String {
     list + "</ul>\n</nav>\n"
 }
 
-/// The links to the page before and the page after.
+/// Renders the links to the previous and next pages.
 fn neighbours(name: &str, root: &str) -> String {
     let index = PAGES.iter().position(|(listed, _)| *listed == name);
     let link = |index: Option<usize>, relation: &str| {
@@ -149,23 +151,23 @@ fn neighbours(name: &str, root: &str) -> String {
     format!("<footer>\n{before}{after}</footer>\n")
 }
 
-/// The parts of a page, with links that lead to rendered pages, headings that can be linked to, and links from commands to `page`, which
-/// runs them.
+/// Parses a page into Markdown events. The function rewrites links to point to rendered pages, adds anchors to headings, and links
+/// commands to `page`, which runs them.
 fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
     let parser = TextMergeStream::new(Parser::new_ext(markdown, Options::ENABLE_TABLES));
     let mut events = Vec::new();
-    // Where the open heading is in `events`, and its text.
+    // The index of the open heading in `events`, and the heading's text.
     let mut heading: Option<(usize, String)> = None;
-    // The open code block: its language and text.
+    // The language and text of the open code block.
     let mut code: Option<(String, String)> = None;
     let mut guess = Guess::None;
-    // The command of the frame that the next code block shows.
+    // The link for the frame that the next code block shows.
     let mut frame: Option<FrameLink> = None;
-    // The fragment that plays the open image.
+    // The URL fragment that plays the current image as an animation.
     let mut playable: Option<String> = None;
     for mut event in parser {
         match &mut event {
-            // The heading of a frame has its command, too, but often cut.
+            // Take the command from the comment, because the command shown inside the frame is often truncated.
             Event::Html(comment) if comment.starts_with(FRAME) => {
                 let command = comment.trim_start_matches(FRAME).split(" -->").next().unwrap_or_default();
                 frame = link_to_run(&format!("tribunal watch {command}"));
@@ -181,10 +183,10 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
                 continue;
             }
             Event::End(TagEnd::CodeBlock) => {
-                let (language, text) = code.take().expect("a block was begun");
+                let (language, text) = code.take().expect("a code block is open");
                 events.push(Event::Html(blocks::block(&language, &text, frame.as_ref()).into()));
                 if let (Some(page), Some(link)) = (page, frame.take().or_else(|| link_to_run(&text))) {
-                    let words = if link.get("at").is_some() { "See this moment here" } else { "Run it here" };
+                    let words = if link.get("at").is_some() { "Open this step in your browser" } else { "Run it in your browser" };
                     events.push(Event::Html(
                         format!("<p class=\"run\"><a href=\"{page}#{}\">{words}</a></p>\n", escaped(&link.to_string())).into(),
                     ));
@@ -197,14 +199,14 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
                 }
             }
             Event::End(TagEnd::Heading(level)) => {
-                let (at, words) = heading.take().expect("a heading was begun");
+                let (at, words) = heading.take().expect("a heading is open");
                 if let Some(Event::Start(Tag::Heading { id, .. })) = events.get_mut(at) {
                     *id = Some(anchor(&words).into());
                 }
                 let is_section = *level == HeadingLevel::H2;
                 events.push(event);
                 if is_section && guess == Guess::Asked {
-                    events.push(Event::Html("<details class=\"answer\"><summary>I have an answer</summary>\n".into()));
+                    events.push(Event::Html("<details class=\"answer\"><summary>Show the answer</summary>\n".into()));
                     guess = Guess::Folded;
                 } else if is_section && words == PREDICT && guess == Guess::None {
                     guess = Guess::Asked;
@@ -212,15 +214,15 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
                 continue;
             }
             Event::Start(Tag::Link { dest_url, .. }) => *dest_url = rendered(dest_url),
-            // A page has its pictures inside, so that it can be sent to somebody as one file; and as an image, since the styles of a
-            // picture would hold for the whole page otherwise.
+            // Embed the pictures so that a page can be shared as a single file. Use an image element, because the styles of an
+            // inline SVG would apply to the whole page.
             Event::Start(Tag::Image { dest_url, .. }) => {
                 if let Some((_, svg)) = PICTURES.iter().find(|(name, _)| *name == &**dest_url) {
                     playable = link_to_picture(dest_url, svg);
                     *dest_url = data_address(svg).into();
                 }
             }
-            // On a phone a table is wider than the page, and scrolls by itself.
+            // On a phone, a table can be wider than the page, so let it scroll independently.
             Event::Start(Tag::Table(_)) => events.push(Event::Html("<div class=\"table\">\n".into())),
             _ => {}
         }
@@ -229,7 +231,7 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
         events.push(event);
         if let (Some(page), Some(link)) = (page, playable.take_if(|_| ends_image)) {
             events.push(Event::Html(
-                format!("<a class=\"run\" href=\"{page}#{link}\">Play it here, and change what happens</a>").into(),
+                format!("<a class=\"run\" href=\"{page}#{link}\">Play this animation and change what happens</a>").into(),
             ));
         }
         if ends_table {
@@ -242,26 +244,26 @@ fn events<'a>(markdown: &'a str, page: Option<&str>) -> Vec<Event<'a>> {
     events
 }
 
-/// Above the picture of a screen, with the rest of the command that shows it.
+/// The start of the comment that precedes a terminal UI frame. The rest of the comment is the command that produces the frame.
 const FRAME: &str = "<!-- shows watch ";
 
-/// The heading of a question to the reader.
+/// The heading of a section that asks the reader for a prediction.
 const PREDICT: &str = "Predict first";
 
-/// Whether a section waits for the reader's own answer.
+/// The position of the parser relative to a prediction question.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Guess {
     None,
-    /// The question was asked: the next section has the answer.
+    /// The question has been asked, and the next section contains the answer.
     Asked,
-    /// The answer is behind a line to open.
+    /// The answer is inside a collapsed element.
     Folded,
 }
 
-/// The link for the first command in a text that shows or runs a story.
+/// Returns the link for the first command in a text that watches or runs a scenario.
 fn link_to_run(text: &str) -> Option<FrameLink> {
     let is_command = |line: &&str| line.starts_with("tribunal watch ") || line.starts_with("tribunal run ");
-    // In a picture of the screen the names of the views follow after some spaces, or the command is in the heading of the timeline.
+    // In a terminal UI frame, the command is either followed by spaces and the view tabs, or embedded in the timeline's heading.
     let lines = text.lines().map(|line| line.trim_start_matches(['─', ' ']));
     let command = lines.into_iter().find(is_command)?.split("  ").next()?.split(" ─").next()?;
     let mut words = shlex::split(command)?.into_iter().skip(2);
@@ -269,7 +271,7 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
     let mut link = FrameLink { story, options: Vec::new() };
     while let Some(word) = words.next() {
         let name = word.strip_prefix("--")?;
-        // The others are about what is printed.
+        // The other options affect only the printed output.
         if ["seed", "set", "fault", "at", "view", "partition", "follow"].contains(&name) {
             link = link.with(name, words.next()?);
         }
@@ -277,13 +279,13 @@ fn link_to_run(text: &str) -> Option<FrameLink> {
     Some(link)
 }
 
-/// The fragment for a moving picture of records, whose file has the name of its story.
+/// Returns the URL fragment for an animation whose file is named after its scenario.
 fn link_to_picture(file: &str, svg: &str) -> Option<String> {
     let (story, _) = embedded(file.strip_prefix("pictures/")?.strip_suffix(".svg")?)?;
     svg.contains("id=\"still\"").then(|| format!("{PICTURE}/{story}"))
 }
 
-/// `06-lost-ack.md#why` is `06-lost-ack.html#why` here. Other links stay.
+/// Rewrites a link such as `06-lost-ack.md#why` to `06-lost-ack.html#why`. Other links are unchanged.
 fn rendered(link: &str) -> CowStr<'static> {
     let (file, anchor) = link.split_once('#').map_or((link, String::new()), |(file, anchor)| (file, format!("#{anchor}")));
     match file.strip_suffix(".md") {
@@ -292,7 +294,7 @@ fn rendered(link: &str) -> CowStr<'static> {
     }
 }
 
-/// The anchor of a heading, as mdBook and code hosts make it.
+/// Returns the anchor for a heading, using the same rules as mdBook and code hosting sites.
 fn anchor(heading: &str) -> String {
     let letter = |letter: char| match letter {
         _ if letter.is_whitespace() => Some('-'),
@@ -312,12 +314,13 @@ mod tests {
 
     use super::*;
 
-    /// What stands between `before` and the next quotation mark.
+    /// Returns the text between each occurrence of `before` and the next quotation mark.
     fn attributes<'a>(text: &'a str, before: &'a str) -> impl Iterator<Item = &'a str> {
         text.split(before).skip(1).filter_map(|rest| rest.split('"').next())
     }
 
-    /// `museum/x.html` and `../y.html#z` are `y.html` and `z`.
+    /// Resolves a relative link to a file and an anchor. For example, `../y.html#z` on the page `museum/x.html` resolves to
+    /// `y.html` and `z`.
     fn resolved(page: &str, link: &str) -> (String, String) {
         let (file, anchor) = link.split_once('#').unwrap_or((link, ""));
         if file.is_empty() {
@@ -358,7 +361,7 @@ mod tests {
         assert!(moved_page.contains("url=../06-lost-ack.html#why\""), "{moved_page}");
         let table = include_str!("../../../book/src/moved.tsv");
         assert_eq!(moved().count(), table.lines().filter(|line| !line.starts_with('#') && !line.is_empty()).count(), "a tab each");
-        // That the headings are there, the test of all links shows.
+        // The test of all links already checks that the headings exist.
         for MovedPage { old, new, anchor } in moved() {
             assert_eq!(tribunal::book::place(old), Some((new, anchor)), "{old}");
             assert_eq!(tribunal::book::page(old).map(|(name, _)| name), Some(new), "{old} leads to no page");
@@ -371,7 +374,7 @@ mod tests {
     #[test]
     fn every_frame_is_a_picture() {
         let chapters = PAGES.iter().filter(|(_, markdown)| markdown.contains(FRAME));
-        // Each runs its story, so not all of them here.
+        // Each page runs its scenario, so test only a sample of the pages.
         let mut pictures = 0;
         for (name, markdown) in chapters.step_by(4) {
             let frames = markdown.matches(FRAME).count();

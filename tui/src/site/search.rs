@@ -1,6 +1,6 @@
-//! What the search box of the book searches: the text of every section. `tui/page/book.js` ranks them.
+//! Builds the book's search index, which contains the text of every section. `tui/page/book.js` ranks the results.
 //!
-//! The index is a script, because a page that is opened from a folder may load scripts from there, and no other data.
+//! The index is a script, because a page opened from the local file system can load scripts but no other data.
 
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 use serde::Serialize;
@@ -10,24 +10,24 @@ use super::{anchor, path_of, title_of};
 
 pub(super) const FILE: &str = "sections.js";
 
-/// Hidden until its script is there.
+/// The search form, which stays hidden until its script has loaded.
 pub(super) const FORM: &str = "<form id=\"search\" role=\"search\" hidden>\
-    <input type=\"search\" aria-label=\"Search the book\" placeholder=\"Search the book (key: /)\" autocomplete=\"off\">\
+    <input type=\"search\" aria-label=\"Search the book\" placeholder=\"Search the book (press /)\" autocomplete=\"off\">\
     <p role=\"status\"></p><ol></ol></form>\n";
 
 #[derive(Debug, Default, PartialEq, Eq, Serialize)]
 struct Section {
-    /// From the folder of the book.
+    /// The link to the section, relative to the book's directory.
     link: String,
     page: &'static str,
-    /// Empty: the top of the page.
+    /// The section heading, or an empty string for the top of the page.
     heading: String,
     text: String,
 }
 
 pub(super) fn index() -> String {
     let all: Vec<Section> = PAGES.iter().flat_map(|(name, markdown)| sections(name, markdown)).collect();
-    format!("window.SECTIONS = {};\n", serde_json::to_string(&all).expect("sections are texts"))
+    format!("window.SECTIONS = {};\n", serde_json::to_string(&all).expect("sections contain only strings"))
 }
 
 fn sections(name: &str, markdown: &str) -> Vec<Section> {
@@ -46,7 +46,7 @@ fn sections(name: &str, markdown: &str) -> Vec<Section> {
                 open.link = format!("{}#{}", path_of(name), anchor(&open.heading));
                 is_heading = false;
             }
-            // Printed runs have the same few words on every page.
+            // Skip code blocks, because run output repeats the same few words on every page.
             Event::Start(Tag::CodeBlock(_)) => is_block = true,
             Event::End(TagEnd::CodeBlock) => is_block = false,
             Event::Text(text) | Event::Code(text) if is_heading => open.heading += &text,

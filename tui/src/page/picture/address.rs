@@ -1,4 +1,4 @@
-//! A picture and the choices of its reader as the fragment of an address. `picture.js` writes it.
+//! Parses the URL fragment that describes an animation and the user's choices. `picture.js` writes these fragments.
 //!
 //! ```text
 //! picture?acks=all&copies=2&crash=b3@1.100s&cut=b1,b2@1.200s&follow=1
@@ -7,41 +7,41 @@
 
 use serde::Serialize;
 
-/// What every address of a picture begins with.
+/// The prefix of every animation URL fragment.
 pub const PICTURE: &str = "picture";
-/// A reader who strikes more often has understood it.
+/// The maximum number of faults that the user can inject. More faults would not teach anything new.
 const STRIKES_MAX: usize = 8;
-/// How long a machine is down, and a link is cut.
+/// The durations of a crash (`DOWN`) and of a link failure (`CUT`).
 const DOWN: &str = "1200ms";
 const CUT: &str = "400ms";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct PictureChoice {
-    /// An embedded scenario. `None`: Bob's order.
+    /// The name of an embedded scenario, or `None` for the default animation about Bob's order.
     pub story: Option<String>,
-    /// The other future: a `[[rules]]` block of the story, from 1. For Bob's order 1 is `acks=all`.
+    /// The selected variant, as the 1-based index of a `[[rules]]` block in the scenario. For Bob's order, variant 1 is `acks=all`.
     pub rule: Option<usize>,
-    /// Whether it stands beside the story as it is written.
+    /// Whether the variant is shown next to the original scenario.
     pub both: bool,
-    /// For Bob's order: the number of copies, from 1 to 3.
+    /// The replication factor for Bob's order, from 1 to 3.
     pub copies: Option<usize>,
     pub topic: Option<String>,
-    /// Which record of the picture is followed, from 1.
+    /// The 1-based index of the record that the animation follows.
     pub follow: Option<usize>,
     pub strikes: Vec<Strike>,
 }
 
-/// Something that the reader has done to the cluster.
+/// A fault that the user has injected into the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Strike {
-    /// A time of the run, such as `1.100s`.
+    /// The time of the fault, such as `1.100s`.
     pub at: String,
-    /// One process crashes; the link between two is cut.
+    /// The affected processes. One name means a crash, and two names mean a failure of the link between them.
     pub ends: Vec<String>,
 }
 
 impl PictureChoice {
-    /// Errors: one sentence.
+    /// Parses a URL fragment. Returns a one-sentence error message if the fragment is invalid.
     pub(super) fn parse(address: &str) -> Result<Self, String> {
         let (path, parts) = address.split_once('?').unwrap_or((address, ""));
         let story = path.strip_prefix(PICTURE).and_then(|rest| rest.strip_prefix('/')).map(str::to_owned);
@@ -50,7 +50,7 @@ impl PictureChoice {
             choice.take(part).ok_or_else(|| foreign(&format!("`{part}`")))?;
         }
         if choice.strikes.len() > STRIKES_MAX {
-            return Err(format!("A picture takes {STRIKES_MAX} crashes and cuts at most: undo one."));
+            return Err(format!("An animation can have at most {STRIKES_MAX} crashes and link failures. Undo one to add another."));
         }
         choice.rule = choice.rule.or(choice.both.then_some(1));
         Ok(choice)
@@ -76,7 +76,7 @@ impl PictureChoice {
 }
 
 impl Strike {
-    /// Its parts become a line of a scenario, so they are plain words.
+    /// Parses a fault. Only plain words are accepted, because the parts are inserted into a scenario.
     fn parse(text: &str, count: usize) -> Option<Self> {
         let (ends, at) = text.split_once('@')?;
         let ends: Vec<String> = ends.split(',').map(str::to_owned).collect();
@@ -94,7 +94,8 @@ impl Strike {
     }
 }
 
-/// Nobody types these addresses, so one that does not fit was made by another version, or was cut on its way.
+/// Returns the error message for an unrecognized part of a URL. Users do not type these URLs, so an invalid URL was either
+/// truncated or created by another version.
 pub(super) fn foreign(what: &str) -> String {
-    format!("This address is damaged or from another version of Tribunal: this one does not know {what}.")
+    format!("This link is damaged or comes from another version of Tribunal. This version does not recognize {what}.")
 }

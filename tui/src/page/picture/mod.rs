@@ -1,5 +1,5 @@
-//! The moving picture on the page: "Where did Bob's order go?" or another story, run again with whatever the reader has switched and
-//! struck.
+//! The animation on the web page. The animation shows "Where did Bob's order go?" or another scenario, rerun with the settings and
+//! faults that the user has chosen.
 
 mod address;
 #[cfg(test)]
@@ -19,15 +19,15 @@ use crate::scene::{Focus, Scene, SceneForm, SceneTarget, Wanted};
 use address::foreign;
 pub use address::{PICTURE, PictureChoice, Strike};
 
-/// The lesson `06-lost-ack` with people instead of its keys.
+/// A version of the lesson `06-lost-ack` that uses people's names as record keys.
 const BOBS_ORDER: &str = "book/scenarios/bobs-order";
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct PictureRequest {
-    /// The fragment of the page's address.
+    /// The fragment of the web page's URL.
     pub address: String,
-    /// Whether the picture is for a narrow screen.
+    /// Whether to lay out the animation for a narrow screen.
     #[serde(default)]
     pub is_narrow: bool,
 }
@@ -35,16 +35,16 @@ pub struct PictureRequest {
 #[derive(Clone, Debug, Serialize)]
 pub struct PictureReply {
     pub title: String,
-    /// What the address says.
+    /// The choices parsed from the URL.
     pub choice: PictureChoice,
-    /// The names of the other futures that can be chosen.
+    /// The names of the variants that the user can choose.
     pub rules: Vec<String>,
     pub topics: Vec<String>,
     pub topic: String,
-    /// The place of the followed record, from 0.
+    /// The 0-based index of the followed record.
     pub followed: usize,
     pub left_out: String,
-    /// One, or two of equal length.
+    /// One animation, or two animations of equal length.
     pub futures: Vec<PictureFuture>,
 }
 
@@ -55,32 +55,32 @@ pub struct PictureFuture {
     pub targets: Vec<SceneTarget>,
 }
 
-/// See [`crate::scene::SceneSentence`].
+/// The serializable form of [`crate::scene::SceneSentence`].
 #[derive(Clone, Debug, Serialize)]
 pub struct PictureSentence {
     pub text: String,
     pub from: i64,
     pub rests: i64,
     pub until: i64,
-    /// In microseconds of the run.
+    /// The simulated time, in microseconds.
     pub at: u64,
     pub word: &'static str,
     pub state: String,
-    /// The fragment that shows this moment on the screen of the engineers.
+    /// The URL fragment that opens this point of the run in the detailed UI.
     pub inside: String,
 }
 
 type Settings = Vec<(String, String)>;
 
-/// Runs the story with the reader's choices, and draws it.
+/// Runs the scenario with the user's choices and draws the animation.
 ///
 /// # Errors
 ///
-/// The address names nothing that this version has, or its run has no picture.
+/// Returns an error if the URL refers to something that this version does not have, or if the run cannot be animated.
 pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
     let choice = PictureChoice::parse(&request.address)?;
     let name = choice.story.as_deref().unwrap_or(BOBS_ORDER);
-    let (name, text) = embedded(name).ok_or_else(|| foreign(&format!("the story `{name}`")))?;
+    let (name, text) = embedded(name).ok_or_else(|| foreign(&format!("the scenario `{name}`")))?;
     let story = Scenario::read(text, name)?;
     let rules = rules(&story, &choice);
     let copies = choice.copies.map(|copies| ("topic.orders.replication-factor".to_owned(), copies.to_string()));
@@ -91,7 +91,7 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
         futures.truncate(usize::from(choice.both));
         futures.push([as_written, changes.clone()].concat());
     }
-    // The story as it is written decides which records are followed, so that they stay the same whatever the reader does.
+    // Choose the followed records from the unmodified scenario so that they stay the same regardless of the user's changes.
     let original = record(&story)?;
     let focus = focus(&original, &choice)?;
     let run = |settings: &Settings| match settings.is_empty() && choice.strikes.is_empty() {
@@ -105,7 +105,7 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
         [one, other] => Scene::beside([one, other], &focus, form(SceneForm::Half)).map(Vec::from),
         _ => traces.iter().map(|trace| Scene::of(trace, &focus, form(SceneForm::Page))).collect(),
     };
-    let scenes = scenes.map_err(|_| "In this future the record is never sent, so there is no picture.".to_owned())?;
+    let scenes = scenes.map_err(|_| "With these changes, the record is never sent, so there is nothing to animate.".to_owned())?;
     let (title, left_out) = scenes.first().map(|first| (first.title.clone(), first.left_out.clone())).unwrap_or_default();
     let futures = scenes.into_iter().zip(&futures).map(|(scene, settings)| future(scene, &inside(name, settings, &choice.strikes)));
     Ok(PictureReply {
@@ -120,7 +120,7 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
     })
 }
 
-/// The other futures of a story, by their names.
+/// Returns the variants of a scenario with their names.
 fn rules(story: &Scenario, choice: &PictureChoice) -> Vec<(String, Settings)> {
     if choice.story.is_none() {
         return vec![("acks=all".to_owned(), vec![("producer.p1.acks".to_owned(), "all".to_owned())])];
@@ -130,8 +130,8 @@ fn rules(story: &Scenario, choice: &PictureChoice) -> Vec<(String, Settings)> {
 
 fn focus(trace: &Trace, choice: &PictureChoice) -> Result<Focus, String> {
     let focus = Focus::of(trace, choice.topic.as_deref().map_or(Wanted::Any, Wanted::Topic)).map_err(|_| match &choice.topic {
-        Some(topic) => foreign(&format!("a topic `{topic}` with records")),
-        None => "No client writes a record in this story, so it has no picture.".to_owned(),
+        Some(topic) => foreign(&format!("`{topic}` as a topic with records")),
+        None => "No client writes a record in this scenario, so there is nothing to animate.".to_owned(),
     })?;
     match choice.follow {
         Some(number) => focus.following(number - 1).ok_or_else(|| foreign(&format!("`follow={number}`"))),
@@ -148,19 +148,19 @@ fn changed(story: &Scenario, settings: &Settings, strikes: &[Strike]) -> Result<
     Ok(scenario)
 }
 
-/// Only the events: a picture needs no checks and no indexes.
+/// Records only the events of a run, because an animation needs no checks or indexes.
 fn record(scenario: &Scenario) -> Result<Trace, PageError> {
     let mut session = Session::new(scenario, &RunOptions::of(scenario.seed));
     let mut recorder = Recorder::new(true);
     while session.turn(&mut |event: &Event, source| recorder.observe(event, source)) {
         if u64::from(session.world().next_step().0) > EVENTS_MAX {
-            return Err(PageError::new(format!("This run has more than {EVENTS_MAX} events: `tribunal export --scene` draws it.")));
+            return Err(PageError::new(format!("This run has more than {EVENTS_MAX} events. Use `tribunal export --scene` to animate it.")));
         }
     }
     Ok(recorder.into_trace())
 }
 
-/// The same run on the screen of the engineers.
+/// Returns the link that opens the same run in the detailed UI.
 fn inside(story: &str, settings: &Settings, strikes: &[Strike]) -> FrameLink {
     let settings = settings.iter().map(|(key, value)| ("set".to_owned(), format!("{key}={value}")));
     let faults = strikes.iter().map(|strike| ("fault".to_owned(), strike.fault()));
@@ -181,19 +181,19 @@ fn future(scene: Scene, run: &FrameLink) -> PictureFuture {
     PictureFuture { svg: scene.svg, sentences: sentences.collect(), targets: scene.targets }
 }
 
-/// The HTML of the page with the first picture in it, wide and narrow, so that it moves before any engine is there. Its sentences stand
-/// there for a browser without scripts.
+/// Embeds the first animation in the page's HTML, in both wide and narrow layouts, so that it plays before the simulator has
+/// loaded. The captions are also embedded for browsers that do not run scripts.
 ///
 /// # Panics
 ///
-/// Bob's order has no picture.
+/// Panics if the default animation (Bob's order) cannot be drawn.
 #[must_use]
 pub fn with_first_picture(html: &str) -> String {
     let [wide, narrow] = [false, true]
-        .map(|is_narrow| answer(&PictureRequest { address: PICTURE.to_owned(), is_narrow }).expect("Bob's order has a picture"));
+        .map(|is_narrow| answer(&PictureRequest { address: PICTURE.to_owned(), is_narrow }).expect("the default animation can be drawn"));
     let sentences = wide.futures.iter().flat_map(|future| &future.sentences);
     let list: String = sentences.map(|sentence| format!("<li>{}</li>", sentence.text)).collect();
-    // Within a script element `</` could end it.
-    let json = serde_json::to_string(&[wide, narrow]).expect("a reply has only texts and numbers").replace("</", "<\\/");
+    // Escape `</`, which could otherwise close the script element.
+    let json = serde_json::to_string(&[wide, narrow]).expect("a reply contains only strings and numbers").replace("</", "<\\/");
     html.replace("<!-- first sentences -->", &list).replace("<!-- first picture -->", &json)
 }

@@ -1,4 +1,4 @@
-//! What a reader of the picture chooses, and what the picture tells then.
+//! Tests how the user's choices change the animation.
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use super::*;
@@ -21,7 +21,7 @@ fn end(address: &str) -> String {
 fn what_a_reader_strikes_and_switches_changes_the_end() {
     assert_eq!(end("picture"), "Bob’s order is lost. The shop was told “stored”.");
     assert_eq!(end("picture?acks=all"), "Bob’s order is safe, on 3 machines.");
-    // The leader is gone, or out of the shop's reach, before Bob orders: he is told nothing too early.
+    // The leader is down or unreachable before Bob orders, so the shop receives no premature acknowledgment.
     assert_eq!(end("picture?crash=b3@1.1s"), "Bob’s order is safe, on 3 machines.");
     assert_eq!(end("picture?cut=p1,b3@1.1s"), "Bob’s order is safe, on 3 machines.");
     assert_eq!(end("picture?crash=b1@1.1s"), "Bob’s order is lost. The shop was told “stored”.");
@@ -53,7 +53,7 @@ fn an_address_that_does_not_fit_is_answered_in_one_sentence() {
     let strange = ["?speed=2", "/06-found-ack", "?copies=0", "?follow=3", "/06-lost-ack?rule=9", "?topic=x", "?crash=b9@1s"];
     for rest in strange.into_iter().chain(["?crash=b1@soon", "?cut=b1@1s", "?crash=b1\",power-off=\"b2@1s"]) {
         let error = try_picture(&format!("picture{rest}")).expect_err(rest);
-        assert!(error.message.starts_with("This address is damaged or from another version") && error.help.is_none(), "{error:?}");
+        assert!(error.message.starts_with("This link is damaged or comes from another version") && error.help.is_none(), "{error:?}");
     }
     assert!(try_picture(&format!("picture?{}", "crash=b1@1s&".repeat(9))).is_err_and(|error| error.message.contains("at most")));
 }
