@@ -1,11 +1,12 @@
-//! What answers the requests of one API. Its implementation stands beside the logic that decides about them, and
-//! [`dispatch`](tribunal_model::dispatch) finds it: a new API needs no entry in a list of handlers.
+//! The trait for handling the requests of one Kafka API.
 //!
-//! Implemented by: the broker and the controller. Coordinators have `TryHandler` (`coordinator/requests`).
+//! Each implementation is defined next to the logic that processes the request, and [`dispatch`](tribunal_model::dispatch) selects
+//! it by request type, so a new API needs no entry in a list of handlers. The broker and the controller implement this trait.
+//! Coordinators implement `TryHandler` (`coordinator/requests`) instead.
 
 use tribunal_model::context::{Context, ReplyTo};
 
-/// A server that answers such a request now or later, once.
+/// A server that responds to each request of type `R` exactly once, either immediately or later.
 pub(crate) trait Handler<R> {
     fn handle(&mut self, request: R, reply_to: ReplyTo, cx: &mut Context<'_>);
 }

@@ -1,18 +1,30 @@
-//! Kafka: everything that would run on its machines, as synchronous state machines that see only a
-//! [`Context`](tribunal_model::context::Context).
+//! An implementation of Kafka's brokers, controllers and clients as synchronous state machines. Each state machine interacts with
+//! the outside world only through a [`Context`](tribunal_model::context::Context).
 //!
-//! | modules | content |
+//! Kafka stores records in topics, and each topic is split into partitions. A partition is an append-only log that is replicated on
+//! several brokers. One replica is the leader, which appends the records that producers send. The other replicas are followers,
+//! which fetch those records from the leader. A record is committed once all in-sync replicas (the ISR) have it, and consumers read
+//! only committed records.
+//!
+//! The controllers manage the cluster metadata, which they replicate in a log with the Raft protocol (KRaft). The active controller
+//! tracks which brokers are alive and elects a new leader when a partition's leader fails. Brokers learn about these decisions by
+//! fetching the metadata log. Brokers also host the coordinators, which manage consumer groups, committed offsets and transactions.
+//!
+//! | module | content |
 //! |---|---|
 //! | [`log`] | segments, indexes, recovery, retention and compaction of one replica |
-//! | [`replica`] · [`raft`] | the replicas of one partition · the metadata quorum |
-//! | [`controller`] · [`coordinator`] | registrations, leaders, ISRs · groups, their offsets, transactions |
-//! | [`broker`] · [`node`] | the requests of a broker, its life cycle and its fetchers · one server process |
-//! | [`client`] | producer, consumer, admin client |
+//! | [`replica`] | replication of one partition |
+//! | [`raft`] | the metadata quorum |
+//! | [`controller`] | broker registration, leader election and ISR changes |
+//! | [`coordinator`] | consumer groups, committed offsets and transactions |
+//! | [`broker`] | a broker's request handlers, lifecycle and replica fetchers |
+//! | [`node`] | one server process |
+//! | [`client`] | the producer, the consumer and the admin client |
 //!
-//! Programs import these modules from the crate `tribunal`.
+//! Applications import these modules from the `tribunal` crate.
 //!
-//! The head of each folder says where it is tested, by paths from the root of the repository. `tests/README.md` is the map of all
-//! tests.
+//! The documentation of each module lists its tests, with paths relative to the repository root. `tests/README.md` gives an
+//! overview of all tests.
 
 pub mod broker;
 pub mod client;
@@ -25,7 +37,7 @@ pub mod node;
 pub mod raft;
 pub mod replica;
 
-/// The source of the functions that a student of `tribunal learn` writes, by its path in this crate.
+/// The source files that contain the functions that students implement in `tribunal learn`, keyed by their path in this crate.
 pub const SOURCES: &[(&str, &str)] = &[
     ("client/assignor/mod.rs", include_str!("client/assignor/mod.rs")),
     ("client/assignor/round_robin.rs", include_str!("client/assignor/round_robin.rs")),

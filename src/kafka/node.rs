@@ -1,13 +1,14 @@
-//! One server process: a broker, a controller, or both (`process.roles=broker,controller`).
+//! A server process, which runs a broker, a controller or both (`process.roles=broker,controller`).
 //!
-//! What it is follows from its name and from the quorum's voters: a broker that is named among them is a controller as well.
-//! Of two in one process each has the requests that are for it, by what their connection is for: what controllers and brokers
-//! ask of a controller goes to the controller, all else to the broker. They share one disk (the controller's files are its own)
-//! and one fate. The broker does not fetch the metadata: the controller hands over what is committed.
+//! A node's roles follow from its process ID and the list of quorum voters: a broker that is listed as a voter also runs a
+//! controller. Such a combined node routes each request by the purpose of its connection. Quorum traffic and requests from brokers
+//! to the controller go to the controller, and all other requests go to the broker. The two roles share one disk, on which the
+//! controller has separate files, and they always stop or crash together. The broker in a combined node does not fetch metadata,
+//! because the controller passes committed metadata to it directly.
 //!
-//! Invariant: a node holds nothing but its machines, and how far it has handed metadata over.
+//! Invariant: apart from its configuration and state machines, a node stores only how much metadata it has passed to the broker.
 //!
-//! Source: Kafka's `KafkaRaftServer` and `SharedServer`. Called by: the world.
+//! Source: Kafka's `KafkaRaftServer` and `SharedServer`.
 
 use std::sync::Arc;
 
@@ -24,15 +25,16 @@ use tribunal_model::time::Instant;
 /// The configuration of a server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct NodeSetup {
-    /// Which one: `ProcessId::Broker(_)` is a broker, `ProcessId::Controller(_)` a controller.
+    /// The server's process ID, which is `ProcessId::Broker(_)` for a broker and `ProcessId::Controller(_)` for a controller.
     pub process: ProcessId,
-    /// The quorum's first voters. A broker among them is a controller as well, a controller that is not only observes.
+    /// The initial voters of the quorum. A broker in this list also runs a controller, and a controller that is not in this list is
+    /// an observer.
     pub controllers: Vec<ProcessId>,
-    /// Its configuration.
+    /// The server configuration.
     pub config: BrokerConfig,
-    /// The defaults of its topics.
+    /// The default topic configuration.
     pub topic_defaults: TopicConfig,
-    /// The historical rules in force.
+    /// The variants that select historical Kafka behavior.
     pub variants: Variants,
 }
 
@@ -55,20 +57,20 @@ enum ServerRoles {
 struct Both {
     broker: Broker,
     controller: Controller,
-    /// Up to where (excluded) the broker has been handed the metadata.
+    /// The offset (exclusive) up to which metadata has been passed to the broker.
     handed: Offset,
-    /// The quorum's leader as the broker knows it.
+    /// The quorum leader that was last reported to the broker.
     leader: Option<ProcessId>,
 }
 
 impl Node {
-    /// A server that has not started yet; its disk is read in its first turn.
+    /// Creates a server that has not started yet. The server reads its disk in its first step.
     #[must_use]
     pub fn new(setup: Arc<NodeSetup>) -> Self {
         Self::with_rules(setup, Rules::default())
     }
 
-    /// The same, with some rules of replication replaced.
+    /// Like [`Node::new`], but uses custom replication rules.
     #[must_use]
     pub fn with_rules(setup: Arc<NodeSetup>, rules: Rules) -> Self {
         let is_voter = setup.controllers.contains(&setup.process);
@@ -81,12 +83,12 @@ impl Node {
             })),
             ProcessId::Broker(me) => ServerRoles::Broker(Box::new(Broker::new(broker_setup(&setup, me, rules)))),
             ProcessId::Controller(_) => ServerRoles::Controller(Box::new(Controller::new(Arc::new(setup.of_controller())))),
-            ProcessId::World | ProcessId::Client(_) => panic!("only brokers and controllers are servers"),
+            ProcessId::World | ProcessId::Client(_) => panic!("a server must be a broker or a controller"),
         };
         Self { setup, machine }
     }
 
-    /// The same with records that the metadata log of a new cluster begins with, such as its first users and ACLs.
+    /// Sets the records that the metadata log of a new cluster starts with, such as the initial users and ACLs.
     #[must_use]
     pub fn formatted_with(mut self, records: &Arc<Vec<MetadataRecord>>) -> Self {
         match &mut self.machine {
@@ -97,7 +99,8 @@ impl Node {
         self
     }
 
-    /// Its broker, if it is one: for tests that hold the trace's picture against the truth.
+    /// Returns the node's broker, if it runs one. Tests use this method to compare the state derived from the trace with the actual
+    /// state.
     #[must_use]
     pub fn broker(&self) -> Option<&Broker> {
         match &self.machine {
@@ -107,7 +110,8 @@ impl Node {
         }
     }
 
-    /// Its controller, if it is one: for the same tests.
+    /// Returns the node's controller, if it runs one. Tests use this method to compare the state derived from the trace with the
+    /// actual state.
     #[must_use]
     pub fn controller(&self) -> Option<&Controller> {
         match &self.machine {
@@ -117,7 +121,7 @@ impl Node {
         }
     }
 
-    /// The configuration that it started with.
+    /// Returns the configuration that the server started with.
     #[must_use]
     pub fn setup(&self) -> &Arc<NodeSetup> {
         &self.setup
@@ -136,7 +140,8 @@ fn broker_setup(setup: &NodeSetup, me: BrokerId, rules: Rules) -> BrokerSetup {
 }
 
 impl NodeSetup {
-    /// The part of a controller. Every server of a cluster has the same, but for its name.
+    /// Returns the controller's part of the configuration, which is the same on every server of a cluster except for the process
+    /// ID.
     #[must_use]
     pub fn of_controller(&self) -> ControllerSetup {
         ControllerSetup {
@@ -151,7 +156,8 @@ impl NodeSetup {
 
 impl Machine for Node {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
-        // At its first start every disk is formatted. Later only a replaced one is empty (`KafkaRaftServer.initializeLogDirs`).
+        // Every disk is formatted at the first startup. On later startups, only a replaced disk is empty
+        // (`KafkaRaftServer.initializeLogDirs`).
         let is_first_life = cx.incarnation() <= Incarnation(1);
         let is_refused = !self.setup.variants.formats_disks.is_on() && !is_first_life;
         if is_refused && matches!(input, Input::Started) && cx.folders().is_empty() {
@@ -199,7 +205,7 @@ impl Machine for Both {
                     self.broker.step(Input::Deadline, cx);
                 }
             }
-            // The broker leaves first: it needs a controller for that, and this may be the one.
+            // Shut down the broker first. A controlled shutdown needs the active controller, which may be in this process.
             Input::Command(command) => self.broker.step(Input::Command(command), cx),
         }
         self.hand_over(cx);
@@ -214,7 +220,7 @@ impl Machine for Both {
 }
 
 impl Both {
-    /// Hands the broker what is newly committed, and who leads the quorum.
+    /// Passes newly committed metadata and the current quorum leader to the broker.
     fn hand_over(&mut self, cx: &mut Context<'_>) {
         let (end, leader) = (self.controller.committed_end(), self.controller.quorum_leader());
         if end <= self.handed && leader == self.leader {
@@ -226,7 +232,8 @@ impl Both {
     }
 }
 
-/// Whether a message belongs to the controller of the two: what the quorum says among itself, and what others ask of it.
+/// Returns whether a combined node should route a message to its controller, which handles quorum traffic and requests addressed to
+/// the controller.
 fn is_for_controller(message: &Message) -> bool {
     match message {
         Message::Request { reply_to, .. } => match reply_to.purpose {

@@ -1,9 +1,8 @@
-//! Compares the aborted transactions of a fetch answer with the markers in its batches.
+//! Checks the list of aborted transactions in a fetch response against the transaction markers in the response's batches.
 //!
-//! The list comes from the state of the producers, and a reader trusts it. The markers are what the log itself says. No event has the
-//! list, and a client over a socket reports nothing of what it hides, so the comparison is an assertion (`assertions-hold`).
-//!
-//! Called by: `Partition::read_committed`.
+//! The broker computes the list from the producer state, and consumers trust the list. The markers are the authoritative record of
+//! how each transaction ended. No event contains the list, and an external client does not report which records it skips, so this
+//! comparison is implemented as an assertion (see the `assertions-hold` check).
 
 use bytes::Bytes;
 
@@ -12,22 +11,23 @@ use tribunal_model::ids::{Offset, ProducerId};
 use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::sorted::SortedMap;
 
-/// The first batch whose transaction ends in `batches` otherwise than `aborted` says: its base offset.
+/// Returns the base offset of the first batch whose transaction marker in `batches` contradicts the `aborted` list.
 pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -> Option<Offset> {
-    // By producer: where its last transaction ended, and the first batch with records of its present one.
+    // For each producer, track the end offset of its previous transaction and the first non-empty batch of its current transaction.
     let mut producers: SortedMap<ProducerId, (Offset, Option<BatchHeader>)> = SortedMap::new();
     for batch in batches {
         let header = BatchHeader::parse(batch).ok()?;
         let Some(producer) = header.producer_id.filter(|_| header.attributes.is_transactional()) else { continue };
         let (since, open) = producers.entry(producer).or_default();
         if !header.attributes.is_control() {
-            // The cleaner leaves the last batch of a producer without its records, and may remove the marker behind that.
+            // The cleaner can empty a producer's last batch and remove the marker that follows it, so ignore empty batches.
             *open = open.or(Some(header).filter(|header| header.count > 0));
             continue;
         }
         if let (Some(first), Some(marker)) = (open.take(), EndMarker::of(&header, batch)) {
             let is_listed = aborted.iter().any(|(id, from)| *id == producer && (*since..=first.last_offset()).contains(from));
-            // What a disk has damaged says nothing. Checksums cost too much to be verified for every answer.
+            // A mismatch proves nothing if the disk has corrupted a batch. Checksums are too expensive to verify for every
+            // response, so verify them only after a mismatch.
             if is_listed == marker.is_commit && batches.iter().all(|batch| verify(batch).is_ok()) {
                 return Some(first.base_offset);
             }
@@ -47,7 +47,7 @@ mod tests {
 
     const SHOP: ProducerIdentity = ProducerIdentity { id: ProducerId(7), epoch: tribunal_model::ids::ProducerEpoch(0) };
 
-    /// A record and an abort, then a record and a commit.
+    /// Returns a log with a record and an abort marker, followed by a record and a commit marker.
     fn log() -> Vec<Bytes> {
         let mut builder = BatchBuilder::new(Timestamp::RUN_START);
         builder.append(Timestamp::RUN_START, None, Some(b"order"), &[]);

@@ -1,15 +1,14 @@
-//! Small files that are replaced atomically: high watermarks, recovery points, leader epochs.
+//! Checkpoint files, which store high watermarks, recovery points and leader epochs.
 //!
-//! Invariant: after a power failure the file has the old content or the new one, never a mixture. The new content is written
-//! under a temporary name, flushed and renamed, and the folder is flushed.
+//! A checkpoint is a small file that is replaced atomically. The broker writes the new content to a temporary file, flushes and
+//! renames that file, and then flushes the directory. The format is the same as in Kafka: one line with the version, one line with
+//! the number of entries, and one line per entry.
 //!
-//! The format is Kafka's: a line with the version, a line with the number of entries, and a line per entry.
+//! Invariant: after a power failure, the file contains either the old content or the new content, never a mixture.
 //!
 //! Source: `CheckpointFile`, `OffsetCheckpointFile`, `LeaderEpochCheckpointFile`.
 //!
-//! Called by: the log (epochs), replica (high watermarks).
-//!
-//! Kafka differs: a partition is written with the name of its topic there, and with the topic's number here.
+//! Kafka differs: Kafka's checkpoints identify a topic by name, whereas these files use the numeric topic ID.
 
 use bytes::Bytes;
 
@@ -22,7 +21,7 @@ use tribunal_model::ids::{LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPar
 
 const VERSION: &str = "0";
 
-/// Replaces a checkpoint with one offset per partition. Errors: as [`Disk`]'s calls.
+/// Replaces a checkpoint that stores one offset per partition. Returns an error if a [`Disk`] operation fails.
 pub fn write(
     file: FilePath,
     entries: &[(TopicPartition, Offset)],
@@ -33,13 +32,14 @@ pub fn write(
     replace_lines(file, entries.iter().map(line), folder_sync, disk)
 }
 
-/// Reads a checkpoint with one offset per partition; empty if the file does not exist. Errors: [`StorageError::Corrupt`], or as
-/// [`Disk::read`].
+/// Reads a checkpoint that stores one offset per partition. Returns an empty list if the file does not exist.
+///
+/// Returns [`StorageError::Corrupt`] if the file is malformed, or another error if [`Disk::read`] fails.
 pub fn read(file: FilePath, disk: &mut dyn Disk) -> Result<Vec<(TopicPartition, Offset)>, StorageError> {
     content(file, disk)?.map_or_else(|| Ok(Vec::new()), |bytes| parse(&bytes))
 }
 
-/// Decodes a checkpoint with one offset per partition. Errors: [`StorageError::Corrupt`].
+/// Decodes a checkpoint that stores one offset per partition. Returns [`StorageError::Corrupt`] if the content is malformed.
 pub fn parse(bytes: &[u8]) -> Result<Vec<(TopicPartition, Offset)>, StorageError> {
     let entry = |[topic, partition, offset]: [u64; 3]| {
         let (topic, partition) = (u32::try_from(topic).ok()?, u32::try_from(partition).ok()?);
@@ -48,7 +48,7 @@ pub fn parse(bytes: &[u8]) -> Result<Vec<(TopicPartition, Offset)>, StorageError
     entries(bytes, entry)
 }
 
-/// Replaces a log's leader-epoch checkpoint. Errors: as [`Disk`]'s calls.
+/// Replaces a log's leader epoch checkpoint. Returns an error if a [`Disk`] operation fails.
 pub(super) fn write_epochs(
     file: FilePath,
     epochs: &[EpochEntry],
@@ -58,12 +58,14 @@ pub(super) fn write_epochs(
     replace_lines(file, epochs.iter().map(|entry| format!("{} {}", entry.epoch.0, entry.start.0)), folder_sync, disk)
 }
 
-/// Reads a log's leader-epoch checkpoint; empty if the file does not exist. Errors: [`StorageError::Corrupt`], or as [`Disk::read`].
+/// Reads a log's leader epoch checkpoint. Returns an empty list if the file does not exist.
+///
+/// Returns [`StorageError::Corrupt`] if the file is malformed, or another error if [`Disk::read`] fails.
 pub(super) fn read_epochs(file: FilePath, disk: &mut dyn Disk) -> Result<Vec<EpochEntry>, StorageError> {
     content(file, disk)?.map_or_else(|| Ok(Vec::new()), |bytes| parse_epochs(&bytes))
 }
 
-/// Decodes a leader-epoch checkpoint. Errors: [`StorageError::Corrupt`].
+/// Decodes a leader epoch checkpoint. Returns [`StorageError::Corrupt`] if the content is malformed.
 pub(super) fn parse_epochs(bytes: &[u8]) -> Result<Vec<EpochEntry>, StorageError> {
     let entry =
         |[epoch, start]: [u64; 2]| Some(EpochEntry { epoch: LeaderEpoch(u32::try_from(epoch).ok()?), start: Offset(start) });
@@ -84,13 +86,15 @@ fn replace_lines(
     replace(file, Bytes::from(text), folder_sync, disk)
 }
 
-/// Replaces a small file atomically. On return it survives a power failure, unless folders are not flushed (`folder-sync`).
-/// Errors: as [`Disk`]'s calls.
+/// Replaces a small file atomically. Once this function returns, the new content survives a power failure, unless the `folder-sync`
+/// variant has disabled directory flushes.
+///
+/// Returns an error if a [`Disk`] operation fails.
 pub fn replace(file: FilePath, content: Bytes, folder_sync: Switch, disk: &mut dyn Disk) -> Result<(), StorageError> {
     let temporary = file.temporary();
-    disk.delete(temporary)?; // an earlier attempt may have ended half way
+    disk.delete(temporary)?; // An interrupted attempt may have left this file behind.
     disk.append(temporary, content)?;
-    // Flushed before it gets its name: otherwise a power failure could leave the name with half of the content.
+    // Flush before renaming. Otherwise a power failure could leave a partially written file under the final name.
     disk.sync(temporary)?;
     disk.rename(temporary, file)?;
     if folder_sync.is_on() { disk.sync_folder(file.folder) } else { Ok(()) }
@@ -111,7 +115,7 @@ fn entries<const N: usize, T>(bytes: &[u8], entry: impl Fn([u64; N]) -> Option<T
     }
     let count: usize = lines.next().and_then(|line| line.parse().ok()).ok_or_else(|| corrupt("no number of entries"))?;
     let found: Option<Vec<T>> = lines.map(|line| numbers(line).and_then(&entry)).collect();
-    // A file that lost its end has fewer entries than its second line says.
+    // A truncated file has fewer entries than the count on its second line.
     found.filter(|found| found.len() == count).ok_or_else(|| corrupt("an entry that is none, or too few"))
 }
 

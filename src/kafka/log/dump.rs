@@ -1,8 +1,9 @@
-//! The content of a disk, file by file: the data behind `tribunal dump`.
+//! Decodes the files on a disk for `tribunal dump`.
 //!
-//! Invariant: it only reads, and trusts nothing: what cannot be decoded is reported as such, with its size.
+//! Invariant: this module never modifies the disk and does not assume that any file is valid. Bytes that cannot be decoded are
+//! reported together with their size.
 //!
-//! Source: Kafka's `DumpLogSegments`. Called by: the command line, on the disk of a process at some step.
+//! Source: Kafka's `DumpLogSegments`.
 
 use std::ops::Range;
 
@@ -17,116 +18,116 @@ use tribunal_model::ids::{LogDirectory, Offset, TopicPartition};
 use tribunal_model::record::{BatchHeader, HEADER_BYTES, Record, RecordBatch};
 use tribunal_model::time::Timestamp;
 
-/// The log of a replica on a disk.
+/// The decoded files of one replica's log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LogDump {
     pub partition: TopicPartition,
     pub directory: LogDirectory,
-    /// Its segments, oldest first.
+    /// The log's segments, oldest first.
     pub segments: Vec<SegmentDump>,
-    /// The leader-epoch checkpoint; `None` if the file does not exist.
+    /// The leader epoch checkpoint, or `None` if the file does not exist.
     pub epochs: Option<Result<Vec<EpochEntry>, StorageError>>,
-    /// Its offset in the recovery-point checkpoint: up to there it was flushed.
+    /// The log's entry in the recovery point checkpoint. All records below this offset have been flushed.
     pub recovery_point: Option<Offset>,
-    /// Its offset in the high-watermark checkpoint.
+    /// The log's entry in the high watermark checkpoint.
     pub high_watermark: Option<Offset>,
-    /// Its offset in the log-start checkpoint.
+    /// The log's entry in the log start offset checkpoint.
     pub log_start: Option<Offset>,
-    /// All files in its folder, by name.
+    /// All files in the partition directory, sorted by name.
     pub files: Vec<FileDump>,
 }
 
-/// A file, and which part of it a power failure could remove.
+/// A file and the parts of it that a power failure could lose.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FileDump {
     pub path: FilePath,
-    /// Its length.
+    /// The length of the file in bytes.
     pub bytes: u64,
-    /// The ranges of its bytes that are not flushed.
+    /// The byte ranges that have not been flushed.
     pub not_durable: Vec<Range<u64>>,
-    /// Whether its folder was flushed since it was created.
+    /// Whether the parent directory has been flushed since the file was created.
     pub is_entry_durable: bool,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct SegmentDump {
-    /// The base offset, which is its name.
+    /// The segment's base offset, which is also its file name.
     pub base: Offset,
     pub file: FileDump,
-    /// The batches, as far as each header leads to the next one.
+    /// The batches that can be reached by following the batch headers from the start of the file.
     pub batches: Vec<BatchDump>,
-    /// Bytes after them that are no batch.
+    /// Any trailing bytes that do not form a batch.
     pub rest: Option<RestDump>,
-    /// The offset index; `None` if the file does not exist.
+    /// The offset index, or `None` if the file does not exist.
     pub offset_index: Option<Vec<OffsetEntryDump>>,
-    /// The time index; `None` if the file does not exist.
+    /// The time index, or `None` if the file does not exist.
     pub time_index: Option<Vec<TimeEntryDump>>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct BatchDump {
-    /// Its position in the file.
+    /// The byte position of the batch in the file.
     pub position: u64,
     pub header: BatchHeader,
-    /// The fault that was found, such as a wrong checksum; `None` if it is valid.
+    /// The corruption that was detected, such as an invalid checksum, or `None` if the batch is valid.
     pub damage: Option<StorageError>,
-    /// Whether all of it is flushed.
+    /// Whether the entire batch has been flushed.
     pub is_durable: bool,
-    /// Its records; empty if it is damaged or compressed.
+    /// The batch's records. The list is empty if the batch is corrupt or compressed.
     pub records: Vec<Record>,
 }
 
-/// Bytes that are no batch.
+/// Trailing bytes of a segment that do not form a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestDump {
-    /// Their position in the file.
+    /// The position of the first trailing byte in the file.
     pub position: u64,
-    /// Their number.
+    /// The number of trailing bytes.
     pub bytes: u64,
-    /// Why they are no batch.
+    /// The error that occurred when decoding the bytes as a batch.
     pub why: StorageError,
 }
 
-/// An entry of an offset index: the batch whose last offset is `offset` starts at `position`.
+/// An offset index entry, which states that the batch whose last offset is `offset` starts at `position`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OffsetEntryDump {
     pub offset: Offset,
-    /// The position in the segment's file.
+    /// The byte position in the segment's log file.
     pub position: u32,
 }
 
-/// An entry of a time index: no record up to `offset` is newer than `timestamp`.
+/// A time index entry, which states that no record up to `offset` is newer than `timestamp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TimeEntryDump {
     pub timestamp: Timestamp,
     pub offset: Offset,
 }
 
-/// The files of a log directory besides the logs.
+/// The top-level files of a log directory, which do not belong to any one log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DirectoryDump {
     pub directory: LogDirectory,
-    /// Its files, by name.
+    /// The top-level files, sorted by name.
     pub files: Vec<FileDump>,
-    /// The recovery-point checkpoint; `None` if the file does not exist.
+    /// The recovery point checkpoint, or `None` if the file does not exist.
     pub recovery_points: Option<Checkpoint>,
-    /// The high-watermark checkpoint. (On a controller this file has the offset up to which events were emitted.)
+    /// The high watermark checkpoint. On a controller, this file stores the offset up to which events have been emitted.
     pub high_watermarks: Option<Checkpoint>,
-    /// The log-start checkpoint.
+    /// The log start offset checkpoint.
     pub log_starts: Option<Checkpoint>,
-    /// The bytes of the quorum state, to be read by `raft`.
+    /// The raw content of the quorum state file, which the `raft` module can decode.
     pub quorum_state: Option<Bytes>,
-    /// The bytes of `meta.properties`, to be read by `raft`.
+    /// The raw content of `meta.properties`, which the `raft` module can decode.
     pub meta_properties: Option<Bytes>,
     /// Whether the last shutdown was clean.
     pub was_clean: bool,
     pub logs: Vec<TopicPartition>,
 }
 
-/// One offset per partition, or the fault of the file.
+/// The content of a checkpoint file (one offset per partition), or the error from decoding it.
 pub type Checkpoint = Result<Vec<(TopicPartition, Offset)>, StorageError>;
 
-/// The log directories that are not empty, in order.
+/// Returns the non-empty log directories in sorted order.
 #[must_use]
 pub fn directories(disk: &dyn DiskView) -> Vec<LogDirectory> {
     let mut found: Vec<LogDirectory> = disk.folders().into_iter().map(Folder::directory).collect();
@@ -135,7 +136,7 @@ pub fn directories(disk: &dyn DiskView) -> Vec<LogDirectory> {
     found
 }
 
-/// The files of one log directory besides the logs, and the list of the logs.
+/// Decodes the top-level files of a log directory and lists its logs.
 #[must_use]
 pub fn dump_directory(directory: LogDirectory, disk: &dyn DiskView) -> DirectoryDump {
     let root = Folder::Root(directory);
@@ -157,7 +158,7 @@ pub fn dump_directory(directory: LogDirectory, disk: &dyn DiskView) -> Directory
     }
 }
 
-/// The log of one partition, in any log directory; `None` if there is none.
+/// Decodes the log of a partition, or returns `None` if no log directory contains that log.
 #[must_use]
 pub fn dump_log(partition: TopicPartition, disk: &dyn DiskView) -> Option<LogDump> {
     let folder = disk.folders().into_iter().find(|folder| matches!(folder, Folder::Log(_, other) if *other == partition))?;
@@ -188,7 +189,7 @@ fn dump_file(path: FilePath, disk: &dyn DiskView) -> FileDump {
     FileDump { path, bytes, not_durable: disk.not_durable(path), is_entry_durable: disk.is_entry_durable(path) }
 }
 
-/// The segment with this name; `None` if it is the name of another kind of file.
+/// Decodes the segment with the given file name, or returns `None` if the file is not a segment.
 fn dump_segment(folder: Folder, name: FileName, disk: &dyn DiskView) -> Option<SegmentDump> {
     let base = name.segment_base()?;
     let file = dump_file(folder.file(name), disk);
@@ -213,7 +214,7 @@ fn dump_segment(folder: Folder, name: FileName, disk: &dyn DiskView) -> Option<S
     Some(SegmentDump { base, file, batches, rest, offset_index, time_index })
 }
 
-/// The batch at a position, and its end. Errors: there is none, or it is incomplete.
+/// Decodes the batch at `position` and returns it with its end position. Returns an error if no complete batch starts there.
 fn dump_batch(content: &Bytes, position: usize, not_durable: &[Range<u64>]) -> Result<(BatchDump, usize), StorageError> {
     let header = BatchHeader::parse(content.get(position..).unwrap_or_default())?;
     let size = usize::try_from(header.size).map_err(|_| StorageError::Truncated("batch"))?;

@@ -1,12 +1,12 @@
-//! The leader-epoch cache: the start offset of each leader epoch in this log.
+//! The leader epoch cache, which stores the start offset of each leader epoch in a log.
 //!
-//! Replicas use it to find where their logs diverge (KIP-101, KIP-279): what is the end offset of this epoch in your log?
+//! Every leader of a partition has a new epoch number, which it writes into each batch that it appends. To find where two logs
+//! diverge, a follower sends its latest epoch to the leader, and the leader responds with the offset at which that epoch ends in
+//! the leader's log (KIP-101, KIP-279). The log writes each change of the cache to disk before applying the change in memory.
 //!
 //! Invariant: epochs and start offsets are strictly increasing.
 //!
 //! Source: `LeaderEpochFileCache`.
-//!
-//! Called by: the log, which stores each change before it applies it; replica and raft.
 
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -14,17 +14,19 @@ use tribunal_model::ids::{LeaderEpoch, Offset};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EpochEntry {
     pub epoch: LeaderEpoch,
-    /// The offset of its first record, or the log end offset when its leader was elected.
+    /// The offset of the epoch's first record, or the log end offset at the time that the epoch's leader was elected.
     pub start: Offset,
 }
 
-/// The type of [`end_offset_for`].
+/// The signature of [`end_offset_for`].
 pub type EndOffsetFor = fn(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset) -> Option<(LeaderEpoch, Offset)>;
 
-/// The end offset of `epoch` in a log with these epochs, oldest first, that ends at `log_end` (exclusive): the largest epoch here
-/// that is not larger than `epoch`, and its end. `None` if `epoch` is newer than all.
+/// Returns the largest epoch in `epochs` that is less than or equal to `epoch`, together with the offset at which that epoch ends.
 ///
-/// For an epoch older than all here: itself, and the start of the oldest one.
+/// `epochs` lists the leader epochs of a log, oldest first, and `log_end` is the log end offset (exclusive).
+///
+/// Returns `None` if `epoch` is newer than every epoch in the log. If `epoch` is older than every epoch in the log, returns `epoch`
+/// itself and the start offset of the oldest epoch.
 ///
 /// Source: KIP-279; `LeaderEpochFileCache.endOffsetFor`.
 #[must_use]
@@ -34,7 +36,7 @@ pub fn end_offset_for(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset
         return None;
     }
     if epoch == latest {
-        // Its leader may still be appending.
+        // The latest epoch ends at the log end offset, because its leader may still be appending.
         return Some((latest, log_end));
     }
     let above = epochs.partition_point(|entry| entry.epoch <= epoch);
@@ -43,44 +45,45 @@ pub fn end_offset_for(epochs: &[EpochEntry], epoch: LeaderEpoch, log_end: Offset
     Some((floor.map_or(epoch, |entry| entry.epoch), end))
 }
 
-/// The epochs of one log, oldest first.
+/// The leader epochs of one log, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EpochCache {
     entries: Vec<EpochEntry>,
 }
 
 impl EpochCache {
-    /// The entries, oldest first.
+    /// Returns the entries, oldest first.
     #[must_use]
     pub fn entries(&self) -> &[EpochEntry] {
         &self.entries
     }
 
-    /// The newest epoch.
+    /// Returns the latest epoch.
     #[must_use]
     pub fn latest(&self) -> Option<LeaderEpoch> {
         self.entries.last().map(|entry| entry.epoch)
     }
 
-    /// The epoch of the record at `offset`, if the log has it.
+    /// Returns the epoch of the record at `offset`, assuming that the log contains that offset.
     #[must_use]
     pub fn epoch_at(&self, offset: Offset) -> Option<LeaderEpoch> {
         let after = self.entries.partition_point(|entry| entry.start <= offset);
         self.entries.get(after.checked_sub(1)?).map(|entry| entry.epoch)
     }
 
-    /// Whether an epoch starts at `offset`.
+    /// Returns whether an epoch starts at `offset`.
     #[must_use]
     pub fn begins_at(&self, offset: Offset) -> bool {
         self.entries.binary_search_by_key(&offset, |entry| entry.start).is_ok()
     }
 
-    /// Sets the start of `epoch`. Returns the entry if the cache changed.
+    /// Sets the start offset of `epoch`. Returns the epoch's entry if the cache changed.
     ///
-    /// Entries that contradict it, with newer epochs or later starts, are removed: their leaders appended nothing here.
+    /// Conflicting entries, which have a newer epoch or a later start offset, are removed, because their leaders appended nothing
+    /// to this log.
     ///
-    /// Kafka differs: if the epoch has an entry with an earlier start, that one is kept here; there it is replaced, and the start
-    /// is lost.
+    /// Kafka differs: if the epoch already has an entry with an earlier start offset, this cache keeps that entry. Kafka replaces
+    /// the entry and loses the original start offset.
     pub(super) fn assign(&mut self, epoch: LeaderEpoch, start: Offset) -> Option<EpochEntry> {
         let before = self.entries.len();
         let contradicts =
@@ -94,8 +97,8 @@ impl EpochCache {
         self.entries.last().filter(|_| has_changed).copied()
     }
 
-    /// Removes the epochs that end at `start` or before. The one that contains it now starts there. Returns whether any was
-    /// removed.
+    /// Removes the epochs that end at or before `start`, and moves the start of the epoch that contains `start` to that offset.
+    /// Returns whether the cache changed.
     pub(super) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let below = self.entries.partition_point(|entry| entry.start < start);
         let Some(last_below) = below.checked_sub(1) else { return false };
@@ -108,7 +111,7 @@ impl EpochCache {
         true
     }
 
-    /// Removes the epochs that start at `end` or later. Returns whether there were any.
+    /// Removes the epochs that start at or after `end`. Returns whether any epoch was removed.
     pub(super) fn truncate_from_end(&mut self, end: Offset) -> bool {
         let before = self.entries.len();
         while self.entries.pop_if(|last| last.start >= end).is_some() {}

@@ -1,9 +1,9 @@
-//! Fences a log after a disk failure: it accepts no more writes in this life of the process.
+//! Fences a log after a disk failure, so that the log rejects all writes until the process restarts.
 //!
-//! After a failed write the number of bytes in the file is unknown. Another append would leave a hole in the log. So the log is
-//! fenced at once, before the failure is reported.
+//! After a failed write, the number of bytes in the file is unknown, and another append could leave a hole in the log. The log is
+//! therefore fenced immediately, before the failure is reported.
 //!
-//! Invariant: a fenced log never changes again. Its content can still be read as far as the disk allows.
+//! Invariant: a fenced log never changes again. Reads remain possible as long as the disk can serve them.
 //!
 //! Source: KAFKA-10778; `UnifiedLog.maybeHandleIOException`, `LocalLog.maybeHandleIOException`.
 
@@ -15,24 +15,24 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::LogFact;
 
 impl PartitionLog {
-    /// Whether it accepts no more writes.
+    /// Returns whether the log rejects writes because of a disk failure.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
         self.fenced_by.is_some()
     }
 
-    /// The fault that fenced it.
+    /// Returns the disk error that caused the log to be fenced.
     #[must_use]
     pub fn fenced_by(&self) -> Option<&StorageError> {
         self.fenced_by.as_deref()
     }
 
-    /// Errors: [`StorageError::Fenced`].
+    /// Returns [`StorageError::Fenced`] if the log is fenced.
     pub(super) fn check_fence(&self) -> Result<(), StorageError> {
         if self.is_fenced() { Err(StorageError::Fenced(self.partition().to_string())) } else { Ok(()) }
     }
 
-    /// Returns the result of a change, and fences the log if it is an error.
+    /// Fences the log if `done` is an error, and returns `done` unchanged.
     pub(super) fn fencing<T>(&mut self, done: Result<T, StorageError>, cx: &mut Context<'_>) -> Result<T, StorageError> {
         if let Err(fault) = &done
             && !self.is_fenced()
@@ -45,7 +45,7 @@ impl PartitionLog {
     }
 }
 
-/// The error that clients and followers get for a disk failure.
+/// Converts a disk failure into the error code that clients and followers receive.
 pub(super) fn storage_error(_: StorageError) -> ErrorCode {
     ErrorCode::KafkaStorageError
 }

@@ -1,12 +1,13 @@
-//! Flushing a log to disk: its bytes, the names of its files, and the name of its folder.
+//! Flushes a log to disk.
 //!
-//! Invariant: everything below the flushed offset (Kafka's recovery point) survives a power failure, as far as the disk keeps the
-//! promise of its syncs. The offset advances only after them.
+//! A flush makes the segment data durable, along with the directory entries of the segment files and of the partition directory.
+//! Soon after a segment is rolled, the owner of the log flushes that segment with [`PartitionLog::flush_closed`]. Kafka uses a
+//! background thread for this flush.
 //!
-//! Source: `UnifiedLog.flush`, `LocalLog.flush`; KAFKA-3968 (folders). Called by: replica, raft, broker.
+//! Invariant: every record below the flushed offset (Kafka's recovery point) survives a power failure, provided that the disk
+//! honors its syncs. The flushed offset advances only after the syncs have completed.
 //!
-//! The owner of the log flushes a rolled segment with [`PartitionLog::flush_closed`], soon after the roll (in Kafka a background
-//! thread does).
+//! Source: `UnifiedLog.flush`, `LocalLog.flush`; KAFKA-3968 (directories).
 
 use super::partition_log::PartitionLog;
 use tribunal_model::context::Context;
@@ -16,38 +17,39 @@ use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Instant};
 
 impl PartitionLog {
-    /// Flushes the whole log. Errors: as [`Disk::sync`](tribunal_model::context::Disk::sync).
+    /// Flushes the whole log. Returns an error if [`Disk::sync`](tribunal_model::context::Disk::sync) fails.
     pub fn flush(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.flush_to(self.end_offset(), cx)
     }
 
-    /// Whether a record is unflushed for longer than `flush.ms`.
+    /// Returns whether the log has unflushed records and was last flushed at least `flush.ms` ago.
     #[must_use]
     pub fn is_flush_due(&self, now: Instant) -> bool {
         let interval = self.config.flush_interval;
         interval != Duration::MAX && self.flushed < self.end_offset() && now.since(self.flushed_at) >= interval
     }
 
-    /// Flushes the closed segments, which Kafka does in the background after a roll. Errors: as
-    /// [`Disk::sync`](tribunal_model::context::Disk::sync).
+    /// Flushes the closed segments, which Kafka does in the background after rolling a segment. Returns an error if
+    /// [`Disk::sync`](tribunal_model::context::Disk::sync) fails.
     pub fn flush_closed(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.flush_to(self.active.base(), cx)
     }
 
-    /// Whether a closed segment is not flushed.
+    /// Returns whether any closed segment has not been flushed.
     #[must_use]
     pub fn has_unflushed_closed(&self) -> bool {
         self.flushed < self.active.base()
     }
 
-    /// The one place where `flushed` advances. `to` is the log end offset or the start of a segment.
+    /// Flushes the log up to `to`, which must be the log end offset or the base offset of a segment. All flushes go through this
+    /// method.
     fn flush_to(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if to <= self.flushed && !self.is_folder_unsynced && !self.is_folder_new {
             return Ok(());
         }
         self.check_fence()?;
-        // After a failed flush the operating system may have dropped what was not written, so that a second attempt would succeed
-        // without it. The log is fenced instead.
+        // After a failed flush, the operating system may have discarded the unwritten data, so a retry could succeed without
+        // persisting it. Fence the log instead of retrying.
         let synced = self.sync_to(to, cx);
         self.fencing(synced, cx)?;
         if to > self.flushed {
@@ -62,7 +64,7 @@ impl PartitionLog {
         for segment in self.segments_from(self.flushed).filter(|segment| segment.base() < to) {
             segment.sync(segment.base() < self.active.base(), cx)?;
         }
-        // A flushed file whose name is lost in a power failure is lost, too (KAFKA-3968).
+        // A flushed file is still lost in a power failure if its directory entry has not been flushed (KAFKA-3968).
         if self.is_folder_unsynced {
             self.location.sync_folder(cx)?;
             self.is_folder_unsynced = false;
@@ -74,7 +76,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Flushes the log if it has `flush.messages` unflushed records.
+    /// Flushes the log if it has at least `flush.messages` unflushed records.
     pub(super) fn flush_if_due(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let is_due = self.end_offset().since(self.flushed) >= self.config.flush_messages;
         if is_due { self.flush(cx) } else { Ok(()) }

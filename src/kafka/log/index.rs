@@ -1,42 +1,41 @@
-//! A segment's two sparse indexes: offset to position, timestamp to offset.
+//! The two sparse indexes of a segment. The offset index maps offsets to file positions, and the time index maps timestamps to
+//! offsets.
 //!
-//! An entry is added for the first batch after each `index.interval.bytes`, so an index is small. A lookup takes the last entry
-//! that is not beyond the target, and searches the batches from there.
+//! The indexes stay small because an entry is added only for the first batch after every `index.interval.bytes` bytes. A lookup
+//! finds the last entry at or before the target and scans the batches from there.
 //!
-//! Invariant: entries are strictly increasing in their keys. The file has the same entries as the memory, and both can be rebuilt
-//! from the segment's batches.
+//! Invariant: the keys of an index are strictly increasing. The index file and the in-memory index contain the same entries, and
+//! both can be rebuilt from the segment's batches.
 //!
 //! Source: `OffsetIndex`, `TimeIndex`.
 //!
-//! Called by: segment.
-//!
-//! Kafka differs: it reads the memory-mapped files; here the entries are also kept in memory.
+//! Kafka differs: Kafka reads its indexes from memory-mapped files, whereas this implementation also keeps the entries in memory.
 
 use tribunal_model::ids::Offset;
 use tribunal_model::time::Timestamp;
 
-/// The size of an entry in the file: offset relative to the segment's base (4), position (4).
+/// The size of an offset index entry on disk: a 4-byte offset relative to the segment's base offset, and a 4-byte position.
 pub(super) const OFFSET_ENTRY_BYTES: u64 = 8;
-/// The size of an entry in the file: timestamp (8), offset relative to the segment's base (4).
+/// The size of a time index entry on disk: an 8-byte timestamp, and a 4-byte offset relative to the segment's base offset.
 pub(super) const TIME_ENTRY_BYTES: u64 = 12;
 
-/// An entry of the offset index: a batch's last offset and its position.
+/// An offset index entry, which maps a batch's last offset to its file position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct OffsetEntry {
     /// The batch's last offset.
     pub offset: Offset,
-    /// Its position in the file.
+    /// The byte position of the batch in the log file.
     pub position: u32,
-    /// The batch's index in the segment, to search on from in memory.
+    /// The index of the batch in the segment's in-memory list, where a lookup starts scanning.
     pub batch: usize,
 }
 
-/// An entry of the time index: the largest timestamp up to an offset.
+/// A time index entry, which records the largest timestamp up to an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct TimeEntry {
-    /// The largest timestamp so far.
+    /// The largest timestamp in the segment up to `offset`.
     pub timestamp: Timestamp,
-    /// The last offset of the batch with this timestamp.
+    /// The last offset of the batch that contains `timestamp`.
     pub offset: Offset,
 }
 
@@ -47,30 +46,30 @@ pub(super) struct OffsetIndex {
 }
 
 impl OffsetIndex {
-    /// The last entry whose offset is not beyond `offset`.
+    /// Returns the last entry whose offset is less than or equal to `offset`.
     pub(super) fn floor(&self, offset: Offset) -> Option<OffsetEntry> {
         let after = self.entries.partition_point(|entry| entry.offset <= offset);
         self.entries.get(after.checked_sub(1)?).copied()
     }
 
-    /// The position in the last entry; 0 without entries.
+    /// Returns the file position in the last entry, or 0 if the index is empty.
     pub(super) fn last_position(&self) -> u64 {
         self.entries.last().map_or(0, |entry| u64::from(entry.position))
     }
 
-    /// Whether one more entry would exceed `limit_bytes`.
+    /// Returns whether another entry would make the index larger than `limit_bytes`.
     pub(super) fn is_full(&self, limit_bytes: u64) -> bool {
         (count(&self.entries) + 1) * OFFSET_ENTRY_BYTES > limit_bytes
     }
 
-    /// Adds an entry. Returns its bytes for the file.
+    /// Adds an entry and returns the bytes to append to the index file.
     pub(super) fn push(&mut self, base: Offset, entry: OffsetEntry) -> [u8; 8] {
-        assert!(self.entries.last().is_none_or(|last| last.offset < entry.offset), "the offsets of an index rise");
+        assert!(self.entries.last().is_none_or(|last| last.offset < entry.offset), "index offsets must be increasing");
         self.entries.push(entry);
         offset_bytes(base, entry)
     }
 
-    /// Removes the entries from `to` on. Returns the new length of the file if there were any.
+    /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry was removed.
     pub(super) fn cut(&mut self, to: Offset) -> Option<u64> {
         let keep = self.entries.partition_point(|entry| entry.offset < to);
         let is_cut = keep < self.entries.len();
@@ -82,7 +81,7 @@ impl OffsetIndex {
         count(&self.entries) * OFFSET_ENTRY_BYTES
     }
 
-    /// The content of the file.
+    /// Encodes the whole index in its file format.
     pub(super) fn bytes(&self, base: Offset) -> Vec<u8> {
         self.entries.iter().flat_map(|entry| offset_bytes(base, *entry)).collect()
     }
@@ -95,20 +94,20 @@ pub(super) struct TimeIndex {
 }
 
 impl TimeIndex {
-    /// The last entry whose timestamp is not beyond `timestamp`.
+    /// Returns the last entry whose timestamp is less than or equal to `timestamp`.
     pub(super) fn floor(&self, timestamp: Timestamp) -> Option<TimeEntry> {
         let after = self.entries.partition_point(|entry| entry.timestamp <= timestamp);
         self.entries.get(after.checked_sub(1)?).copied()
     }
 
-    /// Whether only the entry fits that is reserved for closing the segment.
+    /// Returns whether the index is full. One slot is reserved for the entry that is added when the segment is closed.
     pub(super) fn is_full(&self, limit_bytes: u64) -> bool {
         (count(&self.entries) + 2) * TIME_ENTRY_BYTES > limit_bytes
     }
 
-    /// Adds an entry if its timestamp is larger than the last. Returns its bytes for the file.
+    /// Adds an entry if its timestamp is later than that of the last entry, and returns the bytes to append to the index file.
     pub(super) fn push_if_later(&mut self, base: Offset, entry: TimeEntry) -> Option<[u8; 12]> {
-        // Timestamps may decrease. Only the largest so far tells which records cannot be newer.
+        // Timestamps can decrease within a log, so only the running maximum tells a lookup which records it can skip.
         if self.entries.last().is_some_and(|last| last.timestamp >= entry.timestamp) {
             return None;
         }
@@ -116,7 +115,7 @@ impl TimeIndex {
         Some(time_bytes(base, entry))
     }
 
-    /// Removes the entries with an offset from `to` on. Returns the new length of the file if there were any.
+    /// Removes the entries at or after offset `to`. Returns the new length of the file if any entry was removed.
     pub(super) fn cut(&mut self, to: Offset) -> Option<u64> {
         let keep = self.entries.partition_point(|entry| entry.offset < to);
         let is_cut = keep < self.entries.len();
@@ -128,7 +127,7 @@ impl TimeIndex {
         count(&self.entries) * TIME_ENTRY_BYTES
     }
 
-    /// The content of the file.
+    /// Encodes the whole index in its file format.
     pub(super) fn bytes(&self, base: Offset) -> Vec<u8> {
         self.entries.iter().flat_map(|entry| time_bytes(base, *entry)).collect()
     }
@@ -151,9 +150,9 @@ fn time_bytes(base: Offset, entry: TimeEntry) -> [u8; 12] {
 }
 
 fn relative(base: Offset, offset: Offset) -> u32 {
-    u32::try_from(offset.since(base)).expect("a segment is rolled before an offset is too far from its base")
+    u32::try_from(offset.since(base)).expect("a segment is rolled before a relative offset exceeds 32 bits")
 }
 
 fn count<T>(entries: &[T]) -> u64 {
-    u64::try_from(entries.len()).expect("the size of a buffer fits 64 bits")
+    u64::try_from(entries.len()).expect("a slice length fits in 64 bits")
 }

@@ -1,33 +1,33 @@
-//! The inputs of loading a log, and why one was not loaded.
-//!
-//! Called by: broker and raft; `recovery` and `scan`.
+//! The input and error types for loading a log from disk.
 
 use std::sync::Arc;
 
 use tribunal_model::error::StorageError;
 use tribunal_model::ids::Offset;
 
-/// What is known of a log from files outside its folder.
+/// Information about a log that is stored outside its partition directory.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Known {
-    /// From the high-watermark checkpoint.
+    /// The offset from the high watermark checkpoint.
     pub high_watermark: Offset,
-    /// From the recovery-point checkpoint: everything below it was flushed.
+    /// The offset from the recovery point checkpoint. All records below this offset have been flushed.
     pub recovery_point: Offset,
-    /// From the log-start checkpoint.
+    /// The offset from the log start offset checkpoint.
     pub log_start: Offset,
-    /// From the cleaner's checkpoint: the end of the last cleaning, if there was one.
+    /// The offset from the cleaner checkpoint, where the last cleaning ended. The value is `None` if the log has never been
+    /// cleaned.
     pub cleaned: Option<Offset>,
-    /// Whether the last shutdown was clean, so that everything was flushed.
+    /// Whether the last shutdown was clean, which implies that all data was flushed.
     pub was_clean: bool,
 }
 
-/// Why a log was not loaded.
+/// The reason that a log could not be loaded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoadError {
-    /// Its files are inconsistent. They are left as they are, and the replica is offline. The event `LogRefused` has the reason.
+    /// The log's files are inconsistent, so they are left untouched and the replica stays offline. The `LogRefused` event gives the
+    /// reason.
     Refused(Arc<String>),
-    /// The disk failed.
+    /// A disk operation failed.
     Failed(StorageError),
 }
 

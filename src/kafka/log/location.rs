@@ -1,10 +1,8 @@
-//! The folder of a log, and whether folders are flushed.
+//! Locates a log's partition directory and controls whether directories are flushed.
 //!
-//! The bytes of a file and its name are flushed separately: after a power failure a flushed segment is missing if its folder was
-//! not flushed, and a folder likewise if the log directory was not. Kafka flushes folders since KAFKA-3968 and KAFKA-15312; the
-//! variant `folder-sync` switches that off.
-//!
-//! Called by: the log, for every file.
+//! A file's data and its directory entry are flushed separately. After a power failure, a flushed segment can be missing if its
+//! partition directory was not flushed. Likewise, a partition directory can be missing if the log directory was not flushed. Kafka
+//! has flushed directories since KAFKA-3968 and KAFKA-15312, and the `folder-sync` variant can disable these flushes.
 
 use tribunal_model::config::Switch;
 use tribunal_model::context::Disk;
@@ -12,17 +10,17 @@ use tribunal_model::error::StorageError;
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{LogDirectory, TopicPartition};
 
-/// The location of a log.
+/// The location of a log on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLocation {
     pub directory: LogDirectory,
     pub partition: TopicPartition,
-    /// Whether folders are flushed (variant `folder-sync`).
+    /// Whether directories are flushed (the `folder-sync` variant).
     pub folder_sync: Switch,
 }
 
 impl From<TopicPartition> for LogLocation {
-    /// In the first log directory, with flushed folders.
+    /// Places the log in the first log directory, with directory flushes enabled.
     fn from(partition: TopicPartition) -> Self {
         Self { directory: LogDirectory::FIRST, partition, folder_sync: Switch::On }
     }
@@ -38,12 +36,13 @@ impl LogLocation {
         self.folder().file(name)
     }
 
-    /// Flushes its folder, and so the names of its files. Errors: as [`Disk::sync_folder`].
+    /// Flushes the partition directory, which makes its file names durable. Returns an error if [`Disk::sync_folder`] fails.
     pub(super) fn sync_folder(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         if self.folder_sync.is_on() { disk.sync_folder(self.folder()) } else { Ok(()) }
     }
 
-    /// Flushes its log directory, and so the name of its folder. Errors: as [`Disk::sync_folder`].
+    /// Flushes the log directory, which makes the name of the partition directory durable. Returns an error if
+    /// [`Disk::sync_folder`] fails.
     pub(super) fn sync_directory(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         if self.folder_sync.is_on() { disk.sync_folder(Folder::Root(self.directory)) } else { Ok(()) }
     }

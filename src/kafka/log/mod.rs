@@ -1,34 +1,50 @@
-//! The log of a replica: record batches in segments on a disk, two sparse indexes per segment, and the leader-epoch cache.
+//! The on-disk log of one partition replica.
+//!
+//! A log is a sequence of record batches, in which every record has a unique, increasing offset. The leader validates each batch
+//! from a producer, assigns offsets, writes its leader epoch into the batch and appends it. A follower appends the batches that it
+//! fetches without changing them. If a follower's log has diverged from the leader's log, the follower uses the leader epoch cache
+//! to find the divergence point and truncates its log there.
+//!
+//! The batches are stored in segment files, each named after its base offset. Only the last segment, called the active segment,
+//! accepts appends. When the active segment becomes too large or too old, the log rolls: it closes that segment and creates a new
+//! one. Each segment has two sparse indexes, for lookups by offset and by timestamp. Retention deletes whole segments from the
+//! start of the log, and compaction removes records that a later record with the same key has superseded.
+//!
+//! An append does not flush data to disk, so a power failure can lose the end of a log. The recovery point is the offset below
+//! which all data has been flushed. After an unclean shutdown, the broker verifies the segments from the recovery point onward and
+//! truncates the log at the first invalid batch.
+//!
+//! The log also tracks the recent batches and the open transaction of each producer. The leader uses this producer state to detect
+//! duplicates and to compute the last stable offset. The metadata log in the `raft` module uses the same implementation.
+//!
+//! Invariant: the disk contains exactly the bytes that were appended. Memory holds only positions and other metadata that can be
+//! rebuilt from the disk. There are no gaps between segments, but offsets may be missing within a segment.
+//!
+//! Not modeled: the transaction index, because its content can be derived from the transaction markers.
 //!
 //! | file | content |
 //! |---|---|
-//! | `partition_log` | the log itself: append as leader or follower |
+//! | `partition_log` | the log type, and appending as a leader or follower |
 //! | `reading` · `flushing` | reading by offset and by timestamp; flushing to disk |
-//! | `location` | the folder of a log, and whether folders are flushed |
-//! | `fence` | no more writes after a disk failure |
-//! | `validator` | the checks of a producer's batch before a leader appends it |
-//! | `segment` | one segment: its log file, the positions of its batches, its two indexes |
-//! | `index` | the sparse indexes: offset to position, timestamp to offset |
-//! | `producers` · `producer_snapshot` | the newest batches of each idempotent producer, and their file (KIP-98) |
-//! | `transactions` | markers, and the last stable offset |
-//! | `epochs` | the start offsets of leader epochs, and the end offset of one (KIP-279) |
-//! | `truncation` | truncating the log, starting anew at another offset |
+//! | `location` | the partition directory, and directory flushes |
+//! | `fence` | rejecting writes after a disk failure |
+//! | `validator` | validating a producer's batch before the leader appends it |
+//! | `segment` | one segment with its log file, batch positions and two indexes |
+//! | `index` | the sparse offset index and time index |
+//! | `producers` · `producer_snapshot` | the latest batches of each idempotent producer, and their snapshot file (KIP-98) |
+//! | `transactions` | transaction markers and the last stable offset |
+//! | `epochs` | the start and end offsets of leader epochs (KIP-279) |
+//! | `truncation` | truncating the log, or resetting it to a new offset |
 //! | `start` | advancing the log start offset; deleting the whole log |
-//! | `retention` · `removal` | deleting old segments; their files, which are deleted later |
-//! | [`cleaner`] | compaction: keeping the newest record of each key |
-//! | `recovery` · `scan` | loading a log at a start: what is trusted, truncated, rejected |
+//! | `retention` · `removal` | removing old segments; deleting their files after a delay |
+//! | [`cleaner`] | log compaction |
+//! | `recovery` · `scan` | loading, verifying and repairing a log at startup |
 //! | [`checkpoint`] | small files that are replaced atomically |
-//! | [`dump`] | the content of a disk, file by file, for people |
+//! | [`dump`] | decoding the files on a disk for display |
 //!
-//! Invariant: the disk has what was appended, byte for byte. Memory has only positions and numbers, which can be rebuilt from the
-//! disk. Segments follow each other without a gap; within a segment offsets may be missing.
-//!
-//! Called by: replica (partitions), raft (the metadata log), broker (checkpoints).
-//!
-//! Not modelled: the transaction index, which follows from the markers.
-//!
-//! Tests: situations in `tests/machines/golden/log`, `tests/machines/golden/recovery`, `tests/machines/golden/retention`; laws in
-//! `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`, `tests/machines/properties/checkpoint.rs`.
+//! Tests: golden scripts in `tests/machines/golden/log`, `tests/machines/golden/recovery`, `tests/machines/golden/retention`;
+//! property tests in `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`,
+//! `tests/machines/properties/checkpoint.rs`.
 
 mod aborted;
 pub mod checkpoint;
@@ -65,6 +81,6 @@ pub use retention::RetentionView;
 pub use start::finish_deletion;
 pub use transactions::TransactionEnd;
 
-/// The old name of [`LogLocation`].
+/// A deprecated alias for [`LogLocation`].
 #[deprecated(note = "renamed to `LogLocation`")]
 pub type LogPlace = LogLocation;

@@ -1,14 +1,14 @@
-//! The log of one replica.
+//! The log of one replica, and the code that appends to it.
 //!
-//! Invariant: the segments follow each other without a gap, only the last one is appended to, and `end` is the offset after the
-//! last batch. Within a segment offsets may be missing, because a cleaner removed them here or on the leader. An append is
-//! reported by an event before anything else can happen to the records.
+//! A leader validates each batch and assigns its offsets and leader epoch, whereas a follower appends fetched batches unchanged.
+//! Both use the same write path, which persists a new leader epoch, rolls the active segment if necessary, writes the batch and
+//! updates the indexes. The `reading`, `flushing` and `fence` modules implement reads, flushes and the handling of disk failures.
+//!
+//! Invariant: there are no gaps between segments, only the last segment is appended to, and the log end offset is the offset after
+//! the last batch. Offsets may be missing within a segment if compaction removed them on this replica or on the leader. The event
+//! for an append is emitted before anything else can happen to the records.
 //!
 //! Source: `UnifiedLog`, `LocalLog`.
-//!
-//! Called by: replica (leader and follower), raft (the metadata log).
-//!
-//! Reading is in `reading`, flushing in `flushing`, the handling of disk failures in `fence`.
 
 use std::sync::Arc;
 
@@ -30,53 +30,54 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, LogDirectory, Offset, TopicPart
 use tribunal_model::record::{BatchHeader, Stamp, facts_of, stamp, verify};
 use tribunal_model::time::{Instant, Timestamp};
 
-/// The log. A clone shares the closed segments, and the active one until either appends.
+/// The log of one partition replica. Clones share the closed segments, and share the active segment until one of the clones appends
+/// to it.
 #[derive(Clone, Debug)]
 pub struct PartitionLog {
     pub(super) location: LogLocation,
     pub(super) config: TopicConfig,
-    /// The log start offset, which is in the first segment; records before it are deleted.
+    /// The log start offset, which lies within the first segment. Records below this offset count as deleted.
     pub(super) start: Offset,
     /// The closed segments, oldest first.
     pub(super) closed: Arc<Vec<Arc<Segment>>>,
     pub(super) active: Arc<Segment>,
     pub(super) epochs: EpochCache,
     pub(super) producers: Arc<Producers>,
-    /// Kafka's recovery point: everything below it is flushed.
+    /// The offset below which all records have been flushed. Kafka calls this offset the recovery point.
     pub(super) flushed: Offset,
-    /// The time of the last flush, or of opening the log, on the monotonic clock.
+    /// The monotonic time at which the log was last flushed or opened.
     pub(super) flushed_at: Instant,
-    /// Whether a file was created or deleted since the folder was last flushed.
+    /// Whether a file has been created or deleted since the partition directory was last flushed.
     pub(super) is_folder_unsynced: bool,
-    /// Whether the folder was created, and its log directory not flushed since.
+    /// Whether the partition directory has been created since the log directory was last flushed.
     pub(super) is_folder_new: bool,
-    /// The fault after which no writes are accepted.
+    /// The disk error that caused the log to reject further writes.
     pub(super) fenced_by: Option<Arc<StorageError>>,
-    /// The end (exclusive) of the last cleaning, if there was one.
+    /// The end offset (exclusive) of the last cleaning, or `None` if the log has never been cleaned.
     pub(super) first_dirty: Option<Offset>,
-    /// Removed segments, and when their files are deleted.
+    /// The deletion time and base offset of each removed segment whose files still exist.
     pub(super) removed: Vec<(Instant, Offset)>,
-    /// The number of truncations in this life: each invalidates the plan of a cleaning.
+    /// The number of truncations since the process started. A truncation invalidates any cleaning that is in progress.
     pub(super) cuts: u64,
-    /// Whether the log is marked as having missing offsets.
+    /// Whether the log is marked as sparse, which means that offsets may be missing.
     pub(super) is_sparse: bool,
 }
 
-/// The result of an append as leader.
+/// The result of appending a batch as the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Appended {
-    /// The offset of its first record.
+    /// The offset of the batch's first record.
     pub base: Offset,
-    /// The offset of its last record.
+    /// The offset of the batch's last record.
     pub last: Offset,
-    /// The timestamp that its records got, with LogAppendTime.
+    /// The timestamp that the leader assigned to the records, if the topic uses `LogAppendTime`.
     pub log_append_time: Option<Timestamp>,
-    /// Nothing was appended: the log has this batch already.
+    /// Whether the batch was a duplicate of a batch in the log, in which case nothing was appended.
     pub is_repeated: bool,
 }
 
 impl PartitionLog {
-    /// Creates a log that starts at offset 0. Errors: as [`Disk::append`].
+    /// Creates a log that starts at offset 0. Returns an error if [`Disk::append`] fails.
     pub fn create(location: impl Into<LogLocation>, config: TopicConfig, cx: &mut Context<'_>) -> Result<Self, StorageError> {
         let log = Self::begin(location.into(), config, Offset::ZERO, cx)?;
         cx.emit(LogFact::LogCreated { partition: log.partition() });
@@ -126,19 +127,19 @@ impl PartitionLog {
         self.start
     }
 
-    /// The log end offset: that of the next record.
+    /// Returns the log end offset, which is the offset of the next record to be appended.
     #[must_use]
     pub fn end_offset(&self) -> Offset {
         self.active.end()
     }
 
-    /// The offset (exclusive) up to which it is flushed.
+    /// Returns the offset below which all records have been flushed.
     #[must_use]
     pub fn flushed_offset(&self) -> Offset {
         self.flushed
     }
 
-    /// The newest leader epoch.
+    /// Returns the latest leader epoch in the log.
     #[must_use]
     pub fn latest_epoch(&self) -> Option<LeaderEpoch> {
         self.epochs.latest()
@@ -149,49 +150,49 @@ impl PartitionLog {
         &self.epochs
     }
 
-    /// See [`end_offset_for`].
+    /// Looks up the end offset of `epoch` in this log. See [`end_offset_for`] for details.
     #[must_use]
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         end_offset_for(self.epochs.entries(), epoch, self.end_offset())
     }
 
-    /// The size of all its batches.
+    /// Returns the total size of all batches in bytes.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
         self.segments().map(|segment| u64::from(segment.size())).sum()
     }
 
-    /// The number of its segments.
+    /// Returns the number of segments, including the active segment.
     #[must_use]
     pub fn segment_count(&self) -> usize {
         self.closed.len() + 1
     }
 
-    /// The first dirty offset, if the log was ever cleaned.
+    /// Returns the first dirty offset, or `None` if the log has never been cleaned.
     #[must_use]
     pub fn first_dirty(&self) -> Option<Offset> {
         self.first_dirty
     }
 
-    /// The configuration of its topic.
+    /// Returns the topic configuration.
     #[must_use]
     pub fn config(&self) -> &TopicConfig {
         &self.config
     }
 
-    /// Changes the configuration, from the next append on.
+    /// Replaces the topic configuration. The change takes effect with the next append.
     pub fn set_config(&mut self, config: TopicConfig) {
         self.config = config;
     }
 
-    /// Appends one batch as the leader of `epoch`: checks it, and assigns offsets, epoch and, with LogAppendTime, the timestamp.
-    /// A batch of an idempotent producer that is in the log already is not appended again.
+    /// Validates one batch and appends it as the leader of `epoch`. Assigns the offsets, the leader epoch and, with
+    /// `LogAppendTime`, the timestamp. A duplicate batch from an idempotent producer is not appended again.
     ///
-    /// If a check fails, nothing has changed. Errors: `MESSAGE_TOO_LARGE`, `CORRUPT_MESSAGE`, `INVALID_RECORD`,
-    /// `INVALID_TIMESTAMP` from the checks; `OUT_OF_ORDER_SEQUENCE_NUMBER`, `INVALID_PRODUCER_EPOCH` for an idempotent producer;
-    /// `KAFKA_STORAGE_ERROR` if the disk fails.
+    /// A batch that fails validation leaves the log unchanged and results in `MESSAGE_TOO_LARGE`, `CORRUPT_MESSAGE`,
+    /// `INVALID_RECORD` or `INVALID_TIMESTAMP`. A batch from an idempotent producer can also be rejected with
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` or `INVALID_PRODUCER_EPOCH`. Returns `KAFKA_STORAGE_ERROR` if the disk fails.
     pub fn append_as_leader(&mut self, batch: &Bytes, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
-        assert!(self.latest_epoch().is_none_or(|latest| epoch >= latest), "a leader's epoch is the newest its log knows");
+        assert!(self.latest_epoch().is_none_or(|latest| epoch >= latest), "a leader's epoch must not be older than the latest epoch in its log");
         let partition = self.partition();
         let origin = if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
         let valid = validate(batch, &self.config, origin, cx.wall())?;
@@ -201,12 +202,13 @@ impl PartitionLog {
         }
         let base = self.end_offset();
         let (timestamp_type, max_timestamp) = (valid.timestamp_type, valid.max_timestamp);
-        // Offsets and leader epoch are outside of the checksum: it is computed anew only if the timestamp changes.
+        // The checksum does not cover the base offset or the leader epoch, so it is recomputed only if the timestamp changes.
         let (header, bytes) =
             stamp(&valid.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
         let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
 
-        // In any epoch: an open transaction that its coordinator does not know stays open, and the batch becomes part of it.
+        // Ignore the producer epoch here. An open transaction that is unknown to its coordinator stays open, and this batch becomes
+        // part of that transaction.
         let is_open = |producer| self.producers.state(producer).is_some_and(|state| state.open_since.is_some());
         let was_open = new.is_none_or(|new| is_open(new.id));
         self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
@@ -218,7 +220,7 @@ impl PartitionLog {
         Ok(Appended { base, last: header.last_offset(), log_append_time, is_repeated: false })
     }
 
-    /// Answers a repeated batch with the place of the first one.
+    /// Returns the offsets of the original batch as the result of appending a duplicate.
     fn recognise(&self, repeated: &Produced, cx: &mut Context<'_>) -> Appended {
         let Produced { base, last, timestamp, .. } = *repeated;
         cx.emit(LogFact::BatchRecognised { partition: self.partition(), base, last, producer: repeated.id });
@@ -226,7 +228,7 @@ impl PartitionLog {
         Appended { base, last, log_append_time, is_repeated: true }
     }
 
-    /// Forgets the producers that have written nothing since `oldest`.
+    /// Removes the state of producers that have not written anything since `oldest`.
     pub fn expire_producers(&mut self, oldest: Timestamp, cx: &mut Context<'_>) {
         let expired = self.producers.expired(oldest);
         if expired > 0 {
@@ -236,22 +238,23 @@ impl PartitionLog {
         }
     }
 
-    /// The producer state of the batches that are in the log now. `before` has the producers whose batches were deleted.
+    /// Rebuilds the producer state from the batches in the log. `before` supplies the state of producers whose batches have been
+    /// deleted.
     pub(super) fn rebuild_producers(&mut self, before: &Producers) {
         let mut producers = Producers::of(self.segments().flat_map(Segment::produced));
         producers.complete(before, self.end_offset());
         self.producers = Arc::new(producers);
     }
 
-    /// Appends fetched batches, exactly as they are.
+    /// Appends fetched batches without modifying them. If a batch is rejected, the preceding batches are still appended.
     ///
-    /// The batches before a rejected one are appended. Errors: `CORRUPT_MESSAGE` for damaged bytes or a batch without an epoch;
-    /// `OFFSET_OUT_OF_RANGE` for one that starts before the log end offset (it may start after it, since a compacted log has
-    /// gaps); `KAFKA_STORAGE_ERROR` if the disk fails.
+    /// Returns `CORRUPT_MESSAGE` if a batch is corrupt or has no leader epoch, and `KAFKA_STORAGE_ERROR` if the disk fails. Returns
+    /// `OFFSET_OUT_OF_RANGE` if a batch starts before the log end offset. A batch may start after the log end offset, because a
+    /// compacted log has gaps.
     pub fn append_as_follower(&mut self, batches: &[Bytes], from: BrokerId, cx: &mut Context<'_>) -> Result<(), ErrorCode> {
         for bytes in batches {
             let header = verify(bytes).map_err(|_| ErrorCode::CorruptMessage)?;
-            // Without epochs the end of this log could not be compared with the leader's (KIP-101).
+            // Without leader epochs, the follower could not compare the end of its log with the leader's log (KIP-101).
             if header.leader_epoch.is_none() {
                 return Err(ErrorCode::CorruptMessage);
             }
@@ -259,7 +262,7 @@ impl PartitionLog {
                 return Err(ErrorCode::OffsetOutOfRange);
             }
             let batch = Arc::new(facts_of(&header, bytes).map_err(|_| ErrorCode::CorruptMessage)?);
-            // Offsets may be missing because the leader's log was cleaned.
+            // Offsets may be missing because the leader's log has been compacted.
             if header.base_offset > self.end_offset() {
                 self.become_sparse(cx).map_err(storage_error)?;
             }
@@ -269,7 +272,7 @@ impl PartitionLog {
         self.flush_if_due(cx).map_err(storage_error)
     }
 
-    /// The one place where batches are added. A failure fences the log.
+    /// Writes a batch and fences the log if the write fails. All appends go through this method.
     pub(super) fn write(
         &mut self,
         header: &BatchHeader,
@@ -282,12 +285,13 @@ impl PartitionLog {
         self.fencing(written, cx)
     }
 
-    /// In this order: epoch, segment, bytes, event, indexes.
+    /// Persists a new epoch, rolls the segment if necessary, writes the batch, emits the event and updates the indexes, in that
+    /// order.
     fn try_write(&mut self, header: &BatchHeader, bytes: Bytes, fact: LogFact, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        let epoch = header.leader_epoch.expect("a leader stamps its epoch, and a follower refuses a batch without one");
-        assert!(header.base_offset >= self.end_offset(), "offsets in a log rise");
-        // The epoch is on disk before its first record. After a crash there may be an epoch too many, which a start removes, but
-        // never one too few (`LeaderEpochFileCache.assign`).
+        let epoch = header.leader_epoch.expect("leaders set the leader epoch, and followers reject batches without one");
+        assert!(header.base_offset >= self.end_offset(), "log offsets must be increasing");
+        // Persist the epoch before its first record. A crash can then leave an extra epoch, which recovery removes, but never a
+        // missing epoch (`LeaderEpochFileCache.assign`).
         if self.latest_epoch() != Some(epoch) {
             self.advance_epoch(epoch, header.base_offset, cx)?;
         }
@@ -296,7 +300,7 @@ impl PartitionLog {
         }
         let produced = Produced::of(header, &bytes);
         let entries = Arc::make_mut(&mut self.active).append(header, bytes, self.config.index_interval_bytes, cx)?;
-        cx.emit(fact); // before the indexes are written: the batch is there, whatever becomes of them
+        cx.emit(fact); // Emit first: the batch is in the log even if writing the indexes fails.
         if let Some(produced) = produced {
             Arc::make_mut(&mut self.producers).note(produced);
         }
@@ -306,12 +310,13 @@ impl PartitionLog {
     /// Closes the active segment and creates a new one at the log end offset.
     pub(super) fn roll(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let base = self.end_offset();
-        assert!(base > self.active.base(), "an empty segment is not rolled");
+        assert!(base > self.active.base(), "an empty segment must not be rolled");
         let next = Segment::new(self.location.folder(), base, cx.wall());
         Arc::make_mut(&mut self.active).close(cx)?;
         next.create(cx)?;
         self.write_producer_snapshot(cx)?;
-        // Later fetches and retention rely on the files of both segments, whose names a power failure could still remove.
+        // Later fetches and retention rely on the files of both segments, but a power failure could still lose their directory
+        // entries.
         self.is_folder_unsynced = true;
         let closed = std::mem::replace(&mut self.active, Arc::new(next));
         closed.probe_indexes(self.partition(), cx);
@@ -320,17 +325,20 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Stores the start of a new leader's epoch, before its first append.
+    /// Persists the start offset of a new leader's epoch before that leader appends anything. Returns an error if a [`Disk`]
+    /// operation fails.
     ///
-    /// Source: KAFKA-7415. Errors: as [`Disk`]'s calls.
+    /// Source: KAFKA-7415.
     pub fn start_epoch(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
         let started = self.advance_epoch(epoch, self.end_offset(), cx);
         self.fencing(started, cx)
     }
 
-    /// The one place where an epoch is added. It starts with its first batch, which may be after the log end offset: the batches
-    /// in between were cleaned away, and may have had other epochs.
+    /// Adds an epoch to the leader epoch cache. All new epochs go through this method.
+    ///
+    /// An epoch starts at its first batch, which may lie beyond the log end offset. In that case, compaction has removed the
+    /// batches in between, and they may have belonged to other epochs.
     fn advance_epoch(&mut self, epoch: LeaderEpoch, start: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut epochs = self.epochs.clone();
         if let Some(newest) = epochs.assign(epoch, start) {
@@ -340,7 +348,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Stores the epochs, and then applies them.
+    /// Writes the leader epoch checkpoint and then updates the in-memory cache.
     pub(super) fn write_epochs(&mut self, epochs: EpochCache, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let file = self.location.file(FileName::LeaderEpochCheckpoint);
         checkpoint::write_epochs(file, epochs.entries(), self.location.folder_sync, cx)?;
@@ -348,9 +356,9 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Marks the log as having missing offsets, before it has any. A failure fences the log.
+    /// Marks the log as sparse, which must happen before any offsets go missing. Fences the log if the write fails.
     ///
-    /// Kafka differs: it expects missing offsets in every log.
+    /// Kafka differs: Kafka allows missing offsets in every log.
     pub(super) fn become_sparse(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if self.is_sparse {
             return Ok(());
@@ -363,12 +371,12 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// All segments, oldest first.
+    /// Returns all segments, oldest first.
     pub(super) fn segments(&self) -> impl DoubleEndedIterator<Item = &Segment> {
         self.closed.iter().chain(std::iter::once(&self.active)).map(Arc::as_ref)
     }
 
-    /// The segment with `offset`, and those after it.
+    /// Returns the segment that contains `offset` and all later segments.
     pub(super) fn segments_from(&self, offset: Offset) -> impl Iterator<Item = &Segment> {
         let after = self.closed.partition_point(|segment| segment.base() <= offset);
         let is_in_active = self.active.base() <= offset;

@@ -1,13 +1,11 @@
-//! Checks the indexes of a segment: makes a lookup with the indexes and another without, and reports both results.
+//! Checks a segment's indexes by comparing an indexed lookup with a full scan, and reports both results in an event.
 //!
-//! This is done when a segment is closed, after which its indexes do not change, and when a log is loaded. The second lookup
-//! passes every batch of the segment, so it is made once per segment and life of the process.
+//! The probe runs when a log is loaded and when a segment is closed, after which the segment's indexes no longer change. The scan
+//! visits every batch in the segment, so each segment is probed only once per process incarnation.
 //!
-//! Invariant: it only reads memory and emits events.
+//! Invariant: this module only reads in-memory state and emits events.
 //!
-//! Kafka differs: it has no such check. This one is for the rule `index-matches-scan`.
-//!
-//! Called by: [`super::partition_log`], [`super::recovery`].
+//! Kafka differs: Kafka has no such probe. The simulator needs it for the `index-matches-scan` check.
 
 use std::sync::Arc;
 
@@ -18,7 +16,7 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::time::Timestamp;
 
 impl Segment {
-    /// Looks up the offset in the middle of a segment, and the timestamp of its last batch. Does nothing for an empty segment.
+    /// Looks up the segment's middle offset and the timestamp of its last batch. Does nothing if the segment is empty.
     pub(super) fn probe_indexes(&self, partition: TopicPartition, cx: &mut Context<'_>) {
         let Some(last) = self.batches().last().copied() else { return };
         let middle = Offset(self.base().0.midpoint(last.last().0));

@@ -1,14 +1,16 @@
-//! Producer snapshots: the producer state at the start of a segment, for the producers whose batches are deleted by then.
+//! Producer snapshots, which persist the producer state as of the start of a segment.
 //!
-//! Invariant: a damaged snapshot is ignored, and the next older one is read.
+//! The log writes a snapshot when it rolls a segment, and reads the latest snapshot at startup. The snapshot preserves the state of
+//! producers whose batches have since been deleted. The file uses Kafka's format (`ProducerSnapshot.json`, version 1): a version, a
+//! checksum of the remaining bytes, and one entry per producer that describes the producer's last batch.
 //!
-//! The format is Kafka's (`ProducerSnapshot.json`, version 1): a version, a checksum over what follows, and an entry per producer
-//! with its last batch.
+//! Invariant: if a snapshot is corrupt, the log ignores it and reads the next older snapshot.
 //!
-//! Source: `ProducerStateManager.takeSnapshot`, `readSnapshot`. Called by: the log, when a segment is rolled, and at a start.
+//! Source: `ProducerStateManager.takeSnapshot`, `readSnapshot`.
 //!
-//! Kafka differs: it writes one for every segment, also without producers, and flushes it with the segment; here only if there is
-//! a producer, flushed at once, and two are kept.
+//! Kafka differs: Kafka writes a snapshot for every segment, even if there are no producers, and flushes the snapshot together with
+//! the segment. This implementation writes a snapshot only if there is a producer, flushes it immediately, and retains only the
+//! latest two snapshots.
 
 use std::collections::VecDeque;
 
@@ -27,11 +29,12 @@ use tribunal_model::time::Timestamp;
 const VERSION: i16 = 1;
 /// The size of an entry in bytes.
 const ENTRY: usize = 46;
-/// The newest may be lost with the end of the log.
+/// The number of snapshots to retain. The latest snapshot becomes unusable if the end of the log is lost.
 const KEPT: usize = 2;
 
 impl PartitionLog {
-    /// Writes the producer state at the log end offset, and deletes old snapshots. Errors: as [`Disk`]'s calls.
+    /// Writes a snapshot of the producer state at the log end offset and deletes old snapshots. Returns an error if a [`Disk`]
+    /// operation fails.
     pub(super) fn write_producer_snapshot(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         if self.producers.is_empty() {
             return Ok(());
@@ -46,8 +49,10 @@ impl PartitionLog {
     }
 }
 
-/// The state of the newest of these snapshots that can be read. Deletes those beyond `end`, whose batches are not in the log. Errors:
-/// as [`Disk`]'s calls.
+/// Returns the producer state from the latest readable snapshot. Deletes any snapshots beyond `end`, because they describe batches
+/// that are not in the log.
+///
+/// Returns an error if a [`Disk`] operation fails.
 pub(super) fn read_newest(
     snapshots: &[Offset],
     location: LogLocation,
@@ -68,7 +73,7 @@ pub(super) fn read_newest(
     Ok(Producers::default())
 }
 
-/// The offsets of the snapshots among the files of a log, in order.
+/// Returns the offsets of the snapshot files in `names`, in ascending order.
 pub(super) fn snapshots(names: &[FileName]) -> Vec<Offset> {
     let mut found: Vec<Offset> =
         names.iter().filter_map(|name| if let FileName::ProducerSnapshot(at) = name { Some(*at) } else { None }).collect();
@@ -79,7 +84,7 @@ pub(super) fn snapshots(names: &[FileName]) -> Vec<Offset> {
 fn encode(producers: &Producers) -> Bytes {
     let states = producers.states();
     let mut entries = BytesMut::with_capacity(4 + ENTRY * states.len());
-    entries.put_i32(i32::try_from(states.len()).expect("a log has fewer producers"));
+    entries.put_i32(i32::try_from(states.len()).expect("a log has fewer than 2^31 producers"));
     for (id, state) in states {
         let last = state.batches.back();
         let sequence = last.and_then(Produced::next).map_or(-1, |next| next.before().0.cast_signed());
@@ -88,7 +93,7 @@ fn encode(producers: &Producers) -> Bytes {
         entries.put_u16(state.epoch.0);
         entries.put_i32(sequence);
         entries.put_i64(last.map_or(-1, |batch| batch.last.0.cast_signed()));
-        entries.put_i32(i32::try_from(delta).expect("a batch spans less than 2^31 offsets"));
+        entries.put_i32(i32::try_from(delta).expect("a batch spans fewer than 2^31 offsets"));
         entries.put_i64(state.timestamp.0);
         entries.put_i32(state.coordinator_epoch);
         entries.put_i64(state.open_since.map_or(-1, |first| first.0.cast_signed()));
@@ -100,7 +105,7 @@ fn encode(producers: &Producers) -> Bytes {
     bytes.freeze()
 }
 
-/// `None` if the bytes are no snapshot.
+/// Decodes a snapshot, or returns `None` if the bytes are not a valid snapshot.
 fn decode(mut bytes: Bytes) -> Option<Producers> {
     let version = bytes.try_get_i16().ok()?;
     let checksum = bytes.try_get_u32().ok()?;

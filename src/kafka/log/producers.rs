@@ -1,23 +1,26 @@
-//! The producer state of a log: the newest batches of each idempotent producer (KIP-98).
+//! The producer state of a log, which tracks the latest batches of each idempotent producer (KIP-98).
 //!
-//! A leader uses it to recognise a batch that is sent again, and to refuse one that would leave a gap:
+//! An idempotent producer assigns consecutive sequence numbers to the records that it sends to a partition. The leader uses the
+//! producer state to detect a batch that has been resent, and to reject a batch that would leave a gap in the sequence:
 //!
 //! ```text
-//!   kept of producer 7, epoch 0:   sequences 0-2 at offset 10 · 3-3 at 13 · 4-8 at 14
-//!   sequences 3-3 arrive           a repetition: answered with offset 13, not appended
-//!   sequences 9-9 arrive           the next ones: appended
+//!   state of producer 7, epoch 0:  sequences 0-2 at offset 10 · 3-3 at 13 · 4-8 at 14
+//!   sequences 3-3 arrive           a duplicate: acknowledged with offset 13, not appended
+//!   sequences 9-9 arrive           next in sequence: appended
 //!   sequences 12-12 arrive         a gap: OUT_OF_ORDER_SEQUENCE_NUMBER
 //! ```
 //!
-//! Invariant: the state follows from the batches in the log alone, so every replica has the same, and a new leader recognises what
-//! the old one appended.
+//! The log updates the state whenever it appends, truncates or loads batches. [`super::producer_snapshot`] writes the state to
+//! disk.
+//!
+//! Invariant: the producer state is derived only from the batches in the log. Every replica therefore has the same state, and a new
+//! leader can detect duplicates of batches that the previous leader appended.
 //!
 //! Source: Kafka's `ProducerStateManager`, `ProducerStateEntry`, `ProducerAppendInfo`.
 //!
-//! Called by: the log, for every batch that it appends, truncates or loads. The files are in [`super::producer_snapshot`].
-//!
-//! Kafka differs: it reloads the state from a snapshot, in which each producer has one batch, and the batches after it. Here the
-//! producers of all batches are in memory, so that all five are known after a start or a truncation, too.
+//! Kafka differs: Kafka rebuilds the state from a snapshot, which holds one batch per producer, and from the batches after the
+//! snapshot. This implementation keeps the producer metadata of every batch in memory, so it still knows each producer's last five
+//! batches after a restart or a truncation.
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::SortedMap;
@@ -30,34 +33,35 @@ use tribunal_model::record::control::ControlRecord;
 use tribunal_model::record::{BatchHeader, RecordBatch};
 use tribunal_model::time::Timestamp;
 
-/// How many batches of a producer are kept. An idempotent producer has at most as many requests in flight, so that every batch that
-/// it may send again is among them (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
+/// The number of batches to retain per producer. An idempotent producer has at most this many requests in flight, so the retained
+/// batches include every batch that the producer might resend (`ProducerStateEntry.NUM_BATCHES_TO_RETAIN`).
 const KEPT_BATCHES: usize = 5;
 
-/// A batch with a producer id.
+/// The metadata of a batch that has a producer ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Produced {
     pub(super) id: ProducerId,
     pub(super) epoch: ProducerEpoch,
-    /// The sequence of its first record; `None` for a transaction marker.
+    /// The sequence number of the first record, or `None` for a transaction marker.
     pub(super) first: Option<Sequence>,
-    /// Whether it belongs to a transaction. A marker ends one, also after the cleaner has emptied it.
+    /// Whether the batch is a data batch of a transaction. This flag is false for a marker, even after the cleaner has emptied the
+    /// marker.
     pub(super) is_transactional: bool,
-    /// The end of a transaction, if it is a marker.
+    /// The outcome of the transaction, if the batch is a transaction marker.
     pub(super) marker: Option<EndMarker>,
-    /// The offset of its first record.
+    /// The offset of the batch's first record.
     pub(super) base: Offset,
-    /// The offset of its last record.
+    /// The offset of the batch's last record.
     pub(super) last: Offset,
-    /// Its largest timestamp.
+    /// The largest timestamp in the batch.
     pub(super) timestamp: Timestamp,
 }
 
-/// How a transaction ended.
+/// The outcome of a transaction, as recorded in its marker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct EndMarker {
     pub(super) is_commit: bool,
-    /// The epoch of the coordinator that decided it.
+    /// The epoch of the coordinator that committed or aborted the transaction.
     pub(super) coordinator_epoch: i32,
 }
 
@@ -66,7 +70,7 @@ impl EndMarker {
         if !header.attributes.is_control() {
             return None;
         }
-        // An emptied marker has lost its transaction with it.
+        // The cleaner empties a marker only after removing its transaction, so an empty marker ends nothing.
         match ControlRecord::decode(RecordBatch::decode(batch.clone()).ok()?.records.first()?).ok()? {
             ControlRecord::Commit { coordinator_epoch } => Some(Self { is_commit: true, coordinator_epoch }),
             ControlRecord::Abort { coordinator_epoch } => Some(Self { is_commit: false, coordinator_epoch }),
@@ -89,35 +93,35 @@ impl Produced {
         })
     }
 
-    /// The sequence after its last record.
+    /// Returns the sequence number that follows the batch's last record.
     pub(super) fn next(&self) -> Option<Sequence> {
         let records = u32::try_from(self.last.since(self.base)).unwrap_or(u32::MAX).saturating_add(1);
         self.first.map(|first| first.plus(records))
     }
 }
 
-/// What is kept of one producer.
+/// The state of one producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ProducerEntry {
     pub(super) epoch: ProducerEpoch,
-    /// The newest batches of that epoch, oldest first.
+    /// The producer's latest batches in its current epoch, oldest first.
     pub(super) batches: VecDeque<Produced>,
-    /// The largest timestamp of the newest batch, from which `producer.id.expiration.ms` counts.
+    /// The largest timestamp in the producer's latest batch. `producer.id.expiration.ms` is measured from this time.
     pub(super) timestamp: Timestamp,
-    /// The first offset of its open transaction.
+    /// The first offset of the producer's open transaction.
     pub(super) open_since: Option<Offset>,
-    /// The epoch of the coordinator that ended its last transaction.
+    /// The epoch of the coordinator that ended the producer's last transaction.
     pub(super) coordinator_epoch: i32,
-    /// Its newest marker, whether or not that ended anything.
+    /// The offset of the producer's latest marker, even if that marker did not end an open transaction.
     pub(super) last_marker: Option<Offset>,
 }
 
-/// A transaction that has ended.
+/// A transaction that has been committed or aborted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CompletedTransaction {
     pub(super) id: ProducerId,
     pub(super) first: Offset,
-    /// The offset of its marker.
+    /// The offset of the transaction's marker.
     pub(super) marker: Offset,
     pub(super) is_aborted: bool,
 }
@@ -128,11 +132,11 @@ impl ProducerEntry {
     }
 }
 
-/// The producers of a log.
+/// The state of all producers that have written to a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Producers {
     states: SortedMap<ProducerId, ProducerEntry>,
-    /// In the order of their markers.
+    /// The completed transactions, ordered by the offset of their markers.
     ended: Vec<CompletedTransaction>,
 }
 
@@ -145,7 +149,7 @@ impl Producers {
         &self.states
     }
 
-    /// The state that follows from these batches, in the order of the log.
+    /// Builds the producer state from batches, which must be in log order.
     pub(super) fn of<'a>(batches: impl Iterator<Item = &'a Produced>) -> Self {
         let mut producers = Self::default();
         for produced in batches {
@@ -155,12 +159,13 @@ impl Producers {
     }
 
     // ANCHOR: judge-sequence
-    /// Judges a client's batch before it is appended. Returns the batch in the log that it repeats, if there is one.
+    /// Validates the epoch and sequence number of a client's batch before it is appended. If the batch is a duplicate, returns the
+    /// original batch.
     ///
-    /// Errors: `INVALID_PRODUCER_EPOCH` for an older epoch than the known one; `OUT_OF_ORDER_SEQUENCE_NUMBER` if records before it
-    /// are missing.
+    /// Returns `INVALID_PRODUCER_EPOCH` if the batch has an older epoch than the producer's current epoch, and
+    /// `OUT_OF_ORDER_SEQUENCE_NUMBER` if the batch would leave a gap in the sequence.
     pub(super) fn judge(&self, new: &Produced) -> Result<Option<Produced>, ErrorCode> {
-        // Without a state any sequence is accepted: the batches before may have been deleted by retention.
+        // Accept any sequence number from an unknown producer, because retention may have deleted its earlier batches.
         let Some(state) = self.states.get(&new.id) else { return Ok(None) };
         if new.epoch < state.epoch {
             return Err(ErrorCode::InvalidProducerEpoch);
@@ -168,7 +173,7 @@ impl Producers {
         if state.open_since.is_some() && !new.is_transactional {
             return Err(ErrorCode::InvalidTxnState);
         }
-        // A transaction's offsets, which the group coordinator writes, have no sequence.
+        // Transactional offset commits, which the group coordinator writes, have no sequence number.
         let Some(first) = new.first else { return Ok(None) };
         if new.epoch > state.epoch {
             return if first == Sequence::FIRST { Ok(None) } else { Err(ErrorCode::OutOfOrderSequenceNumber) };
@@ -182,7 +187,8 @@ impl Producers {
     }
     // ANCHOR_END: judge-sequence
 
-    /// Notes a batch that was appended. A follower notes what its leader accepted, without judging it.
+    /// Updates the state with a batch that has been appended. A follower applies the batches that its leader accepted without
+    /// validating them.
     pub(super) fn note(&mut self, new: Produced) {
         let fresh = || ProducerEntry {
             epoch: new.epoch,
@@ -215,8 +221,8 @@ impl Producers {
         state.batches.push_back(new);
     }
 
-    /// Adds the producers of an older state that this one does not have: their batches were deleted, and may still be repeated.
-    /// Batches at `end` or above do not count.
+    /// Copies the producers that are missing from this state from an older state. The batches of those producers have been deleted,
+    /// but the producers may still resend them. Batches at or above `end` are ignored.
     pub(super) fn complete(&mut self, older: &Self, end: Offset) {
         for (id, state) in &older.states {
             let mut state = ProducerEntry { open_since: None, ..state.clone() };
@@ -227,12 +233,12 @@ impl Producers {
         }
     }
 
-    /// Forgets the producers that have written nothing since `oldest` (KIP-360), unless they have an open transaction.
+    /// Removes the producers that have not written anything since `oldest` (KIP-360), unless they have an open transaction.
     pub(super) fn expire(&mut self, oldest: Timestamp) {
         self.states.retain(|_, state| !state.is_expired(oldest));
     }
 
-    /// How many [`Producers::expire`] would forget.
+    /// Returns the number of producers that [`Producers::expire`] would remove.
     pub(super) fn expired(&self, oldest: Timestamp) -> usize {
         self.states.values().filter(|state| state.is_expired(oldest)).count()
     }
@@ -242,8 +248,8 @@ impl Producers {
     }
 
     // ANCHOR: first-unstable
-    /// The first offset of a transaction that is open, or whose marker is not below the high watermark: it may still be lost with
-    /// its marker, and then end otherwise.
+    /// Returns the first offset of the earliest transaction that is open or whose marker is not yet below the high watermark. An
+    /// uncommitted marker can still be lost, and the transaction could then end with a different outcome.
     pub(super) fn first_unstable(&self, high_watermark: Offset) -> Option<Offset> {
         let open = self.states.values().filter_map(|state| state.open_since);
         let undecided = self.ended.iter().rev().take_while(|ended| ended.marker >= high_watermark).map(|ended| ended.first);
@@ -251,23 +257,24 @@ impl Producers {
     }
     // ANCHOR_END: first-unstable
 
-    /// The aborted transactions with records from `from` to `to` (excluded): the producer and the first offset of each.
+    /// Returns the producer ID and first offset of each aborted transaction that overlaps the offset range `from..to`.
     pub(super) fn aborted(&self, from: Offset, to: Offset) -> Vec<(ProducerId, Offset)> {
         let begin = self.ended.partition_point(|ended| ended.marker < from);
         let later = self.ended.get(begin..).unwrap_or_default();
         let mut aborted: Vec<_> =
             later.iter().filter(|ended| ended.is_aborted && ended.first < to).map(|ended| (ended.id, ended.first)).collect();
-        // Readers go through them as they go through the log.
+        // Consumers process the list in log order.
         aborted.sort_unstable_by_key(|(_, first)| *first);
         aborted
     }
 
-    /// The cleaner has removed the records at these offsets, in ascending order. Transactions whose markers are among them are forgotten.
+    /// Forgets the transactions whose markers the cleaner has removed. `removed` lists the offsets of the removed records in
+    /// ascending order.
     pub(super) fn forget_markers(&mut self, removed: &[Offset]) {
         self.ended.retain(|ended| removed.binary_search(&ended.marker).is_err());
     }
 
-    /// Whether the record of this producer at `offset` was aborted.
+    /// Returns whether the producer's record at `offset` belongs to an aborted transaction.
     pub(super) fn is_aborted(&self, id: ProducerId, offset: Offset) -> bool {
         let begin = self.ended.partition_point(|ended| ended.marker < offset);
         let later = self.ended.get(begin..).unwrap_or_default();
@@ -283,7 +290,7 @@ impl Producers {
 mod tests {
     use super::*;
 
-    /// `count` records from sequence `first` on, at offset `base`.
+    /// Returns a batch of `count` records that starts at sequence number `first` and offset `base`.
     fn batch(epoch: u16, first: u32, count: u64, base: u64) -> Produced {
         Produced {
             id: ProducerId(7),
@@ -309,7 +316,7 @@ mod tests {
         assert_eq!(judged(&producers, 0, 0, 3), Ok(Some(10)));
         assert_eq!(judged(&producers, 0, 9, 1), Ok(None));
         assert_eq!(judged(&producers, 0, 10, 1), Err(ErrorCode::OutOfOrderSequenceNumber));
-        // The same first record in a batch of another size is no repetition of the whole.
+        // A batch with the same first sequence number but a different record count is not a duplicate.
         assert_eq!(judged(&producers, 0, 3, 2), Err(ErrorCode::OutOfOrderSequenceNumber));
     }
 

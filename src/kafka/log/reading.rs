@@ -1,17 +1,17 @@
-//! Reading a log by offset and by timestamp.
+//! Reads a log by offset and by timestamp.
 //!
-//! Batches are returned as they are on disk, without verifying their checksums. Followers and consumers do that (`check.crcs`),
-//! so that a flipped bit is noticed by the reader.
+//! The log returns batches exactly as they are stored on disk, without verifying their checksums. Followers and consumers verify
+//! the checksums (`check.crcs`), so a flipped bit is detected on the receiving side.
 //!
-//! Invariant: a returned batch has the base offset and the leader epoch with which it was written.
+//! Invariant: a returned batch has the same base offset and leader epoch as when it was written.
 //!
-//! Source: `UnifiedLog.read`, `fetchOffsetByTimestamp`; KIP-79. Called by: replica, raft.
+//! Source: `UnifiedLog.read`, `fetchOffsetByTimestamp`; KIP-79.
 //!
-//! Kafka differs: it sends the bytes without looking at them, so the invariant does not hold there if the disk flips bits. The
-//! checksum covers neither field, so readers cannot notice: a consumer would continue after an offset that does not exist, and a
-//! follower would drop every epoch newer than the wrong one (`LeaderEpochFileCache.assign`), and with it the information where to
-//! truncate. Here a log has both fields of each batch in memory and compares them, so that such a bit does no more harm than any
-//! other.
+//! Kafka differs: Kafka sends the bytes without inspecting them, so a flipped bit on disk can violate this invariant. The checksum
+//! covers neither the base offset nor the leader epoch, so the receiver cannot detect such corruption. A consumer would continue
+//! from an offset that does not exist. A follower would discard every epoch newer than the corrupt epoch
+//! (`LeaderEpochFileCache.assign`), and would lose the information that it needs to truncate correctly. This log keeps both fields
+//! of each batch in memory and compares them on every read, so a flipped bit in these fields is no more harmful than one elsewhere.
 
 use bytes::Bytes;
 
@@ -25,13 +25,14 @@ use tribunal_model::record::{BatchHeader, Record, RecordBatch};
 use tribunal_model::time::Timestamp;
 
 impl PartitionLog {
-    /// Reads whole batches, starting with the one that contains `from`, which may start before it. They end before `end`
-    /// (exclusive) and fit into `max_bytes`, except that the first is returned whatever its size.
+    /// Reads whole batches, beginning with the batch that contains `from`, which may start before that offset. The returned batches
+    /// end before `end` (exclusive) and fit into `max_bytes`, except that the first batch is returned regardless of its size.
     ///
-    /// Errors: `OFFSET_OUT_OF_RANGE` if `from` is below the log start offset or beyond the log end offset; `CORRUPT_MESSAGE` if
-    /// the first batch is not the one that was written there; `KAFKA_STORAGE_ERROR`.
+    /// Returns `OFFSET_OUT_OF_RANGE` if `from` is below the log start offset or beyond the log end offset. Returns
+    /// `CORRUPT_MESSAGE` if the first batch is not the batch that was written at that position, and `KAFKA_STORAGE_ERROR` if the
+    /// disk fails.
     ///
-    /// Kafka differs: a read ends at the end of the segment there; here it continues with the next one.
+    /// Kafka differs: in Kafka, a read stops at the end of a segment, whereas this method continues into the next segment.
     pub fn read(&self, from: Offset, end: Offset, max_bytes: u32, cx: &mut Context<'_>) -> Result<Vec<Bytes>, ErrorCode> {
         if from < self.start_offset() || from > self.end_offset() {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -41,7 +42,8 @@ impl PartitionLog {
         for segment in self.segments_from(from) {
             for batch in segment.batches_from(from) {
                 let is_first = found.is_empty();
-                // The first batch is returned whatever its size, because a reader could not get past it otherwise (KIP-74).
+                // Return the first batch regardless of its size. Otherwise a consumer could never get past an oversized batch
+                // (KIP-74).
                 if batch.last() >= end || (batch.size > room && !is_first) {
                     return Ok(found);
                 }
@@ -56,15 +58,17 @@ impl PartitionLog {
         Ok(found)
     }
 
-    /// The largest timestamp of a record; `None` for an empty log.
+    /// Returns the largest record timestamp, or `None` if the log is empty.
     #[must_use]
     pub fn largest_timestamp(&self) -> Option<Timestamp> {
         self.segments().filter_map(Segment::largest_timestamp).max()
     }
 
-    /// The first record whose timestamp is at least `timestamp`: its offset, timestamp and epoch.
+    /// Returns the offset, timestamp and leader epoch of the first record whose timestamp is at least `timestamp`.
     ///
-    /// Errors: as [`Disk::read`](tribunal_model::context::Disk::read), [`StorageError::Corrupt`].
+    /// Returns [`StorageError::Corrupt`] if a batch is corrupt, or another error if
+    /// [`Disk::read`](tribunal_model::context::Disk::read) fails.
+    ///
     /// Source: KIP-79; `UnifiedLog.fetchOffsetByTimestamp`.
     pub fn offset_for_timestamp(
         &self,
@@ -84,7 +88,7 @@ impl PartitionLog {
                 }
                 let batch = RecordBatch::decode(bytes)?;
                 let epoch = batch.header.leader_epoch.unwrap_or_default();
-                // A batch only has the largest timestamp of its records. Which record it is has to be read.
+                // The batch header only gives the largest timestamp, so scan the records to find the first match.
                 let is_young = |record: &&Record| record.timestamp >= timestamp && record.offset >= self.start;
                 if let Some(record) = batch.records.iter().find(is_young) {
                     return Ok(Some((record.offset, record.timestamp, epoch)));
@@ -95,7 +99,8 @@ impl PartitionLog {
     }
 }
 
-/// Whether these bytes are a batch with another offset or epoch. (Readers notice bytes that are no batch.)
+/// Returns whether `bytes` holds a batch whose base offset or leader epoch differs from `stored`. Returns `false` if the header
+/// cannot be parsed, because the receiver detects that kind of corruption.
 pub(super) fn is_another(stored: &StoredBatch, bytes: &[u8]) -> bool {
     let found = BatchHeader::parse(bytes);
     found.is_ok_and(|header| (header.base_offset, header.leader_epoch) != (stored.base, Some(stored.epoch)))

@@ -1,12 +1,14 @@
 //! Loads a log from disk when the process starts.
 //!
-//! [`super::scan`] reads the segments. Epochs outside the log are removed from the epoch cache, and those that the batches have
-//! are added; a checkpoint that contradicts the batches is rebuilt from them. The flushed offset is that of the recovery-point
-//! checkpoint, limited to the log.
+//! First, [`super::scan`] reads the segments. Recovery then removes the epochs that lie outside the log from the leader epoch cache
+//! and adds any epochs that appear only in the batches. If the leader epoch checkpoint contradicts the batches, recovery rebuilds
+//! the checkpoint from the batches. The flushed offset is taken from the recovery point checkpoint and clamped to the log's offset
+//! range.
 //!
-//! Invariant: afterwards memory and disk agree, and loading the log again gives the same. A rejected log is left as it is.
+//! Invariant: after recovery, memory and disk agree, and loading the log again gives the same result. A rejected log is left
+//! untouched.
 //!
-//! Source: `LogLoader`, `UnifiedLog.create`. Called by: broker and raft, when a process starts and finds the folder of a log.
+//! Source: `LogLoader`, `UnifiedLog.create`.
 
 use std::sync::Arc;
 
@@ -25,9 +27,9 @@ use tribunal_model::files::FileName;
 use tribunal_model::ids::Offset;
 
 impl PartitionLog {
-    /// Loads the log of `location`, verifying everything unless `was_clean`; creates one if there is none.
+    /// Loads the log at `location`, or creates it if it does not exist. Verifies every batch unless `was_clean` is true.
     ///
-    /// Errors: as the disk's calls; [`StorageError::Corrupt`] for a rejected log.
+    /// Returns [`StorageError::Corrupt`] if the log is rejected as inconsistent, or another error if a disk operation fails.
     pub fn recover(
         location: impl Into<LogLocation>,
         config: TopicConfig,
@@ -42,10 +44,10 @@ impl PartitionLog {
         })
     }
 
-    /// Loads the log of `location`; creates one if there is none. Damaged bytes beyond the recovery point are no error: the log is
-    /// truncated there.
+    /// Loads the log at `location`, or creates it if it does not exist. Corruption beyond the recovery point is not an error: the
+    /// log is truncated at the first invalid batch.
     ///
-    /// Errors: see [`LoadError`].
+    /// Returns a [`LoadError`] if the log is inconsistent or the disk fails.
     pub fn load(
         location: impl Into<LogLocation>,
         config: TopicConfig,
@@ -64,11 +66,12 @@ impl PartitionLog {
         let mut scan = Scan::new(location, config.index_interval_bytes, &known);
         scan.read_folder(cx)?;
         if scan.end().is_some_and(|end| end < known.log_start) {
-            scan.drop_all(cx)?; // all of it was given up before
+            scan.drop_all(cx)?; // Every record is below the log start offset.
         }
         let is_whole = known.was_clean && scan.torn_bytes == 0;
         if !is_whole {
-            // Removed segments, also those that an interrupted turn removed, must not reappear behind new records.
+            // Flush the directory so that deleted segments cannot reappear after new records have been appended. This also covers
+            // segments that were deleted just before the crash.
             location.sync_folder(cx)?;
         }
         let (batches, torn_bytes) = (std::mem::take(&mut scan.batches), scan.torn_bytes);
@@ -84,8 +87,8 @@ impl PartitionLog {
                     active: Arc::new(active),
                     epochs: EpochCache::default(),
                     producers: Arc::default(),
-                    // Only a flush advances this offset. If a start did, a crash before the next flush would leave unflushed
-                    // segments that no start checks (`LogLoader.recoverLog`).
+                    // Only a flush may advance this offset. If recovery advanced it, a crash before the next flush would leave
+                    // unflushed segments that no later recovery would verify (`LogLoader.recoverLog`).
                     flushed: if is_whole { end } else { known.recovery_point.max(base).min(end) },
                     flushed_at: cx.mono(),
                     is_folder_unsynced: false,
@@ -116,8 +119,8 @@ impl PartitionLog {
         Ok(log)
     }
 
-    /// Takes the epochs from the checkpoint, as far as the log reaches, and adds those that only the batches have. A checkpoint
-    /// that is damaged, or contradicts the batches, is ignored.
+    /// Loads the checkpointed epochs that lie within the log and adds any epochs that appear only in the batches. Ignores the
+    /// checkpoint if it is corrupt or contradicts the batches.
     fn recover_epochs(&mut self, batches: &[Arc<BatchFacts>], cx: &mut Context<'_>) -> Result<(), StorageError> {
         let stored = match checkpoint::read_epochs(self.location.file(FileName::LeaderEpochCheckpoint), cx) {
             Ok(stored) => stored,
@@ -129,7 +132,7 @@ impl PartitionLog {
             epochs.assign(entry.epoch, entry.start);
         }
         self.complete(&mut epochs, batches);
-        // Records with an epoch that the checkpoint does not have there show that it is wrong, for example after a lost rename.
+        // If a batch's epoch does not match the checkpoint, the checkpoint is wrong, for example because a rename was lost.
         let is_in_cache = |batch: &Arc<BatchFacts>| epochs.epoch_at(batch.base) == Some(batch.leader_epoch);
         if !batches.iter().filter(|batch| batch.base >= self.start).all(is_in_cache) {
             epochs = EpochCache::default();
@@ -142,7 +145,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Removes epochs outside the log from a cache, and adds those of the batches.
+    /// Removes the epochs that lie outside the log from `epochs`, and adds the epochs of `batches`.
     fn complete(&self, epochs: &mut EpochCache, batches: &[Arc<BatchFacts>]) {
         epochs.truncate_from_end(self.end_offset());
         for batch in batches {

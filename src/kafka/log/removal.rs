@@ -1,11 +1,14 @@
-//! Segments that were removed from their log: their files are renamed at once, and deleted after `file.delete.delay.ms`.
+//! Deletes the files of segments that have been removed from a log.
 //!
-//! Invariant: a removed segment is never read again. A start deletes the removed segments of the life before.
+//! The files are renamed immediately and deleted after `file.delete.delay.ms`.
 //!
-//! Source: `LocalLog.deleteSegmentFiles`. Called by: `retention`, `cleaner`; replica, when the delay is over.
+//! Invariant: a removed segment is never read again. At startup, recovery deletes any removed segments that the previous
+//! incarnation left behind.
 //!
-//! Kafka differs: there the delay is for fetches that still send from the file. Here a response has its own copy of the bytes,
-//! and the delay only costs disk space.
+//! Source: `LocalLog.deleteSegmentFiles`.
+//!
+//! Kafka differs: Kafka needs the delay for fetches that are still sending data from the file. In the simulator, each response has
+//! a copy of the bytes, so the delay only consumes disk space.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -19,13 +22,14 @@ use tribunal_model::ids::Offset;
 use tribunal_model::time::Instant;
 
 impl PartitionLog {
-    /// When the next files of a removed segment are to be deleted.
+    /// Returns the time at which the next removed segment is due for deletion.
     #[must_use]
     pub fn next_removal(&self) -> Option<Instant> {
         self.removed.iter().map(|(at, _)| *at).min()
     }
 
-    /// Deletes the files of removed segments whose delay is over. Errors: as [`Disk::delete`]; then the log is fenced.
+    /// Deletes the files of removed segments whose delay has elapsed. If [`Disk::delete`] fails, fences the log and returns the
+    /// error.
     pub fn remove_set_aside(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let now = cx.mono();
         let due: Vec<Offset> = self.removed.extract_if(.., |(at, _)| *at <= now).map(|(_, base)| base).collect();
@@ -36,7 +40,7 @@ impl PartitionLog {
         self.fencing(removed, cx)
     }
 
-    /// Removes closed segments from the log: renames their files, which are deleted later.
+    /// Removes closed segments from the log and renames their files for later deletion.
     pub(super) fn set_aside(&mut self, positions: Range<usize>, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let removed_segments: Vec<_> = Arc::make_mut(&mut self.closed).drain(positions).collect();
         for segment in removed_segments {
@@ -45,11 +49,11 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Renames the files of one segment, and schedules their deletion.
+    /// Renames the files of one segment and schedules their deletion.
     pub(super) fn set_aside_one(&mut self, segment: &super::segment::Segment, cx: &mut Context<'_>) -> Result<(), StorageError> {
         segment.set_aside(cx)?;
         let at = cx.mono().plus(self.config.file_delete_delay);
-        self.removed.retain(|(_, base)| *base != segment.base()); // an older one of that name was just replaced
+        self.removed.retain(|(_, base)| *base != segment.base()); // The rename replaced any older files of that name.
         self.removed.push((at, segment.base()));
         Ok(())
     }

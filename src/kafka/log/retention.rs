@@ -1,23 +1,25 @@
-//! Retention: finds the segments to delete, and removes them from the log.
+//! Log retention, which deletes old segments.
 //!
-//! Whole segments are deleted, oldest first, up to the first that has to be kept. A segment is deleted
+//! Retention deletes whole segments, oldest first, and stops at the first segment that must be kept. A segment is deleted in three
+//! cases:
 //!
-//! * if it is below the log start offset, whatever the policy;
-//! * by size: if the log is at least `retention.bytes` large without it;
-//! * by time: if its newest record is older than `retention.ms`, by this broker's wall clock. Without any timestamp in its
-//!   records a segment's age is that of its file; with `retention-by-record-time = off` this holds for every segment.
+//! * The segment is below the log start offset. This rule applies under every cleanup policy, including compaction.
+//! * The cleanup policy includes `delete`, and the log would still hold at least `retention.bytes` bytes without the segment.
+//! * The cleanup policy includes `delete`, and the segment's newest record is older than `retention.ms` according to this broker's
+//!   wall clock. If no record has a timestamp, the file's modification time is used instead. With `retention-by-record-time = off`,
+//!   the modification time is used for every segment.
 //!
-//! Only segments that are wholly below the high watermark are deleted. If the active segment is to be deleted, it is closed
-//! first.
+//! Only segments that lie entirely below the high watermark are deleted. If the active segment is due for deletion, the log rolls a
+//! new segment first.
 //!
-//! Invariant: the log start offset never exceeds the high watermark, and the log always has a segment.
+//! Invariant: the log start offset never exceeds the high watermark, and the log always has at least one segment.
 //!
-//! Source: `UnifiedLog.deleteOldSegments`, `deletableSegments`; KIP-33 (timestamps in place of files), KIP-107 (log start).
+//! Source: `UnifiedLog.deleteOldSegments`, `deletableSegments`; KIP-33 (record timestamps instead of file times), KIP-107 (log
+//! start offset).
 //!
-//! Called by: replica, for every log whose policy includes `delete`, and for compacted logs whose start offset has advanced.
-//!
-//! Some surprising results are those of Kafka: a record with a timestamp in the future keeps its segment and all later ones, one
-//! with an old timestamp is deleted at once, and a clock that jumps ahead empties the log.
+//! These rules have the same surprising consequences as in Kafka. A record with a future timestamp prevents the deletion of its
+//! segment and all later segments. A record with an old timestamp can be deleted immediately, and a clock that jumps forward can
+//! empty the log.
 
 use std::sync::Arc;
 
@@ -30,36 +32,36 @@ use tribunal_model::event::{LogFact, RetentionFacts, RetentionReason};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The inputs of retention that the log does not have.
+/// The inputs to retention that the log does not store itself.
 #[derive(Clone, Copy, Debug)]
 pub struct RetentionView {
-    /// Only segments that are wholly below it are deleted.
+    /// The high watermark. Only segments that lie entirely below this offset are deleted.
     pub high_watermark: Offset,
-    /// Variant `retention-by-record-time`.
+    /// The `retention-by-record-time` variant.
     pub by_record_time: Switch,
 }
 
-/// What retention needs of a segment.
+/// The properties of a segment that retention evaluates.
 struct SegmentAge {
     base: Offset,
-    /// The base offset of the next one, or the log end offset.
+    /// The base offset of the next segment, or the log end offset for the active segment.
     end: Offset,
     size: u64,
-    /// The time from which its age counts.
+    /// The timestamp from which the segment's age is measured.
     mark: Timestamp,
     has_next: bool,
 }
 
 impl PartitionLog {
-    /// Removes the segments that have exceeded their retention. Returns whether there were any.
+    /// Removes the segments that have exceeded a retention limit. Returns whether any segment was removed.
     ///
-    /// Errors: as the disk's calls; the log is fenced then.
+    /// If a disk operation fails, fences the log and returns the error.
     ///
     /// Tests: `tests/machines/golden/retention/the_youngest_record_counts.script`,
     /// `tests/machines/golden/retention/uncommitted_segments_are_not_deleted.script`.
     pub fn delete_due_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let start = self.start;
-        // The active segment is not closed for this reason: it takes the next records.
+        // The log start offset never causes the active segment to be deleted, because that segment receives the next records.
         let below_start = |segment: &SegmentAge| segment.has_next && segment.end <= start;
         let mut any = self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
         if !self.config.cleanup_policy.delete {
@@ -86,7 +88,7 @@ impl PartitionLog {
         Ok(any)
     }
 
-    /// Removes segments, oldest first, as long as `is_due` says so.
+    /// Removes segments, oldest first, for as long as `is_due` returns true.
     fn delete_while(
         &mut self,
         view: RetentionView,
@@ -98,9 +100,9 @@ impl PartitionLog {
         let mut due = Vec::new();
         for (nth, segment) in self.segments().enumerate() {
             let segment_age = self.segment_age(nth, segment, view.by_record_time, cx);
-            // Closing an empty active segment would only create the same one again.
+            // Rolling an empty active segment would only recreate the same segment.
             let is_empty_active = !segment_age.has_next && segment_age.size == 0;
-            // Readers may still need what is not committed, and the log start offset must not exceed the high watermark
+            // Uncommitted records may still need to be fetched, and the log start offset must not exceed the high watermark
             // (`UnifiedLog.deletableSegments`).
             if is_empty_active || segment_age.end > view.high_watermark || !is_due(&segment_age) {
                 break;
@@ -125,7 +127,7 @@ impl PartitionLog {
         SegmentAge { base: segment.base(), end, size: u64::from(segment.size()), mark, has_next: !is_active }
     }
 
-    /// Reports the deletion and the new log start offset, and removes the segments.
+    /// Emits events for the deletion and for the new log start offset, and then removes the segments.
     fn drop_due(
         &mut self,
         due: &[SegmentAge],
@@ -134,7 +136,7 @@ impl PartitionLog {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         if due.len() > self.closed.len() {
-            self.roll(cx)?; // the active one goes as well: there must be another
+            self.roll(cx)?; // The active segment is due too, so the log needs a new active segment.
         }
         let partition = self.partition();
         let mut log_size = self.size_bytes();
@@ -154,9 +156,9 @@ impl PartitionLog {
             log_size -= size;
         }
         let end = due.last().map_or(self.start, |last| last.end);
-        assert!(end <= high_watermark, "uncommitted records are not deleted");
-        // The start offset advances before the segments go, so that a read below it gets OFFSET_OUT_OF_RANGE and not a missing
-        // file.
+        assert!(end <= high_watermark, "retention must not delete uncommitted records");
+        // Advance the log start offset before removing the segments, so that a read below that offset fails with
+        // OFFSET_OUT_OF_RANGE rather than with a missing file.
         self.move_start(end, cx)?;
         self.set_aside(0..due.len(), cx)?;
         self.flushed = self.flushed.max(end);

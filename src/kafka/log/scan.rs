@@ -1,22 +1,24 @@
-//! Reads the segments of a log at a start: what is trusted, what is truncated, what is rejected.
+//! Reads the segments of a log at startup and decides whether to trust, truncate or reject them.
 //!
-//! * A segment that is wholly below the recovery point was flushed, and after a clean shutdown all were: its batches are followed
-//!   from header to header, without verifying their checksums. If its indexes do not match the batches, they are rebuilt, and
-//!   then the checksums are verified, too.
-//! * The others are scanned: the log is truncated at the first batch that is not complete and valid, and later segments are
-//!   deleted.
-//! * A log is rejected if a power failure cannot explain its state: a trusted segment whose headers do not lead from batch to
-//!   batch to its end, a gap before or at the recovery point, a segment whose first batch does not match its name.
+//! * A segment is trusted if it is known to have been flushed, either because it lies entirely below the recovery point or because
+//!   the last shutdown was clean. The scan follows the batch headers of a trusted segment without verifying checksums. If the
+//!   segment's indexes do not match its batches, the scan rebuilds the indexes and verifies the checksums as well.
+//! * Every other segment is fully verified. The scan truncates the log at the first incomplete or invalid batch and deletes all
+//!   later segments.
+//! * A log is rejected if a power failure cannot explain its state. This happens if the batch headers of a trusted segment do not
+//!   lead to the end of the file, if there is a gap at or before the recovery point, or if a segment's first batch does not match
+//!   the file name.
 //!
-//! Segments follow each other without a gap in every log. Within a segment offsets are missing only if a cleaner removed them,
-//! and then the folder is marked (`sparse`), so that a lost batch or a damaged offset is not taken for a cleaned one.
+//! A valid log never has gaps between segments. Offsets can be missing within a segment only if compaction removed them, and in
+//! that case the partition directory contains a `sparse` marker file. The marker prevents recovery from mistaking a lost batch or a
+//! corrupt offset for the result of compaction.
 //!
-//! Source: `LogLoader.loadSegmentFiles`, `recoverLog`, `LogSegment.recover`, `sanityCheck`. Called by: `recovery`.
+//! Source: `LogLoader.loadSegmentFiles`, `recoverLog`, `LogSegment.recover`, `sanityCheck`.
 //!
-//! Kafka differs: it reads only the indexes of a trusted segment, and notices a gap, a misplaced segment or a damaged header when
-//! a client reads there; here the position of every batch is kept in memory, so all are read. It also keeps a segment after one
-//! that lost its unflushed end exactly between two batches; here the log ends at that gap. It accepts missing offsets in every
-//! log.
+//! Kafka differs: Kafka reads only the indexes of a trusted segment, so it does not notice a gap, a misplaced segment or a corrupt
+//! header until a client reads that part of the log. This implementation keeps the position of every batch in memory and therefore
+//! reads all batches at startup. If a segment loses its unflushed tail exactly at a batch boundary, Kafka keeps the following
+//! segments, whereas this implementation ends the log at the gap. Kafka also allows missing offsets in every log.
 
 use std::sync::Arc;
 
@@ -35,25 +37,25 @@ use tribunal_model::files::FileName;
 use tribunal_model::ids::{Digest, Offset};
 use tribunal_model::record::{BatchHeader, HEADER_BYTES, facts_of, verify_body, with_records};
 
-/// An offset beyond every log.
+/// An offset beyond the end of any log.
 const EVERYTHING: Offset = Offset(u64::MAX);
 
-/// The result of reading a folder.
+/// The result of reading a partition directory.
 pub(super) struct Scan {
     location: LogLocation,
     interval_bytes: u64,
-    /// Everything below this was flushed.
+    /// The offset below which all records are known to have been flushed.
     trusted: Offset,
     /// Whether offsets may be missing within a segment.
     pub(super) is_sparse: bool,
     pub(super) segments: Vec<Segment>,
     pub(super) batches: Vec<Arc<BatchFacts>>,
     pub(super) torn_bytes: u64,
-    /// The offsets of the producer snapshots, in order.
+    /// The offsets of the producer snapshots, in ascending order.
     pub(super) producer_snapshots: Vec<Offset>,
 }
 
-/// How a segment's file is read.
+/// The options for reading a segment file.
 #[derive(Clone, Copy)]
 struct ReadMode {
     length: u64,
@@ -61,12 +63,12 @@ struct ReadMode {
     is_sparse: bool,
 }
 
-/// What is found where a batch should start.
+/// The result of reading at a position where a batch should start.
 enum NextBatch {
     Batch(BatchHeader, BatchFacts, Option<Produced>),
-    /// A valid batch with a wrong offset.
+    /// A valid batch with an unexpected base offset.
     Stray(Offset),
-    /// No batch, or a damaged one.
+    /// The batch is missing, incomplete or corrupt.
     Nothing(StorageError),
 }
 
@@ -85,12 +87,12 @@ impl Scan {
         }
     }
 
-    /// The log end offset; `None` without a log.
+    /// Returns the log end offset, or `None` if no segment has been read.
     pub(super) fn end(&self) -> Option<Offset> {
         self.segments.last().map(Segment::end)
     }
 
-    /// Reads the segments in order. Then, unless the log is rejected, truncates what cannot be read and repairs the indexes.
+    /// Reads the segments in order. Unless the log is rejected, then truncates any unreadable data and repairs the indexes.
     pub(super) fn read_folder(&mut self, cx: &mut Context<'_>) -> Result<(), LoadError> {
         // An unfinished swap would leave the same offsets in two segments.
         finish_swaps(self.location, cx)?;
@@ -103,7 +105,7 @@ impl Scan {
         for (nth, base) in bases.iter().enumerate() {
             let segment = Segment::new(self.location.folder(), *base, cx.wall());
             let length = cx.len(segment.file()).unwrap_or(0);
-            // After a damaged batch or a gap no later segment continues the log.
+            // The log ends at the first corrupt batch or gap, so all later segments are discarded.
             let is_over = torn > 0 || !beyond.is_empty();
             if is_over || !self.follows(*base)? {
                 refuse_stray(&segment, length, cx)?;
@@ -117,7 +119,7 @@ impl Scan {
         self.torn_bytes += torn;
         let stale = self.find_stale_indexes(cx)?;
 
-        // Files are changed only now, when the whole log was read: one that is rejected stays as it is.
+        // Modify files only after the whole log has been read, so that a rejected log stays untouched.
         if let Some(last) = self.segments.last().filter(|_| torn > 0) {
             cx.truncate(last.file(), u64::from(last.size()))?;
         }
@@ -132,7 +134,7 @@ impl Scan {
         Ok(())
     }
 
-    /// Deletes every segment that was read.
+    /// Deletes every segment that has been read.
     pub(super) fn drop_all(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.batches.clear();
         for segment in self.segments.drain(..).rev() {
@@ -141,8 +143,8 @@ impl Scan {
         Ok(())
     }
 
-    /// Whether a segment with this base offset continues the log. Errors: the log is rejected, if everything before should have
-    /// been flushed.
+    /// Returns whether a segment with this base offset continues the log without a gap. Rejects the log if there is a gap in data
+    /// that should have been flushed.
     fn follows(&self, base: Offset) -> Result<bool, LoadError> {
         match self.end() {
             Some(end) if end != base && base <= self.trusted => {
@@ -153,7 +155,8 @@ impl Scan {
         }
     }
 
-    /// Reads one segment up to its end, or to the first batch that cannot be read. Returns the number of bytes up to there.
+    /// Reads one segment up to its end or its first unreadable batch. Returns the number of unreadable bytes at the end of the
+    /// file.
     fn read_segment(
         &mut self,
         mut segment: Segment,
@@ -180,7 +183,8 @@ impl Scan {
         Ok(torn)
     }
 
-    /// The segments whose indexes do not match their batches. In trusted ones the batches are verified then.
+    /// Returns the base offsets of the segments whose indexes do not match their batches. If such a segment is trusted, also
+    /// verifies its checksums.
     fn find_stale_indexes(&mut self, cx: &mut Context<'_>) -> Result<Vec<Offset>, LoadError> {
         let last = self.segments.len().saturating_sub(1);
         let mut stale = Vec::new();
@@ -192,7 +196,7 @@ impl Scan {
                 continue;
             }
             stale.push(segment.base());
-            // Wrong indexes make the flush doubtful that should have protected the batches, too.
+            // Invalid indexes cast doubt on the flush that should also have made the batches durable.
             if segment.end() <= self.trusted {
                 verify_all(segment, cx)?;
             }
@@ -200,7 +204,7 @@ impl Scan {
         Ok(stale)
     }
 
-    /// Deletes indexes without a segment, and checkpoints that were not renamed yet.
+    /// Deletes index files that have no segment, and temporary checkpoint files that were never renamed.
     fn remove_strays(&self, names: &[FileName], cx: &mut Context<'_>) -> Result<(), StorageError> {
         for name in names {
             let is_orphan = |base| self.segments.binary_search_by_key(&base, Segment::base).is_err();
@@ -212,11 +216,11 @@ impl Scan {
     }
 }
 
-/// Reads the next batch of `segment`. Errors: as [`Disk::read`].
+/// Reads the next batch of `segment`. Returns an error if [`Disk::read`] fails.
 fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result<NextBatch, StorageError> {
     let ReadMode { length, is_trusted, is_sparse } = mode;
     let at = u64::from(segment.size());
-    let header_bytes = u64::try_from(HEADER_BYTES).expect("61 fits");
+    let header_bytes = u64::try_from(HEADER_BYTES).expect("the header size fits in 64 bits");
     if length - at < header_bytes {
         return Ok(NextBatch::Nothing(StorageError::Truncated("batch header")));
     }
@@ -237,11 +241,11 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
         return Ok(if is_first { NextBatch::Stray(header.base_offset) } else { NextBatch::Nothing(why) });
     }
     let produced = Produced::of(&header, &bytes);
-    // In a trusted segment a wrong checksum is no reason to truncate: the records were acknowledged, and a reader notices the
-    // damage.
+    // An invalid checksum does not truncate a trusted segment, because the records were acknowledged and a consumer or follower
+    // will detect the corruption.
     match damage {
         Some(why) if !is_trusted => Ok(NextBatch::Nothing(why)),
-        // No batch has more records than bytes: the header itself is damaged.
+        // A batch cannot have more records than bytes, so the header itself is corrupt.
         Some(why) if u64::from(header.last_offset_delta) > bytes.len() as u64 => Ok(NextBatch::Nothing(why)),
         Some(_) => Ok(NextBatch::Batch(header, read_damaged(&header, &bytes, is_sparse), produced)),
         None => match facts_of(&header, &bytes) {
@@ -251,8 +255,8 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     }
 }
 
-/// What can be reported of a batch with a wrong checksum: its records if they can be decoded, otherwise one without a digest for
-/// each of its offsets.
+/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded, and otherwise lists
+/// a placeholder without a digest for each offset.
 fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFacts {
     let offsets = (0..=u64::from(header.last_offset_delta)).map(|delta| header.base_offset.plus(delta));
     if let Ok(facts) = facts_of(header, bytes)
@@ -270,8 +274,8 @@ fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFa
     with_records(header, offsets.map(unreadable).collect())
 }
 
-/// The only check of a segment that is to be deleted. Errors: rejected, if it starts with a valid batch that does not match its
-/// name.
+/// Rejects the log if the segment starts with a valid batch that does not match the file name. This is the only check for a segment
+/// that is about to be deleted.
 fn refuse_stray(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<(), LoadError> {
     match next_batch(segment, ReadMode { length, is_trusted: false, is_sparse: false }, cx)? {
         NextBatch::Stray(first) => Err(stray(segment, first)),
@@ -279,7 +283,7 @@ fn refuse_stray(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<
     }
 }
 
-/// Verifies the checksums of a trusted segment. Errors: rejected, at the first wrong one.
+/// Verifies the checksums of a trusted segment, and rejects the log if any checksum is invalid.
 fn verify_all(segment: &Segment, cx: &mut Context<'_>) -> Result<(), LoadError> {
     for batch in segment.batches() {
         let bytes = segment.read(batch, cx)?;

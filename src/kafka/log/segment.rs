@@ -1,17 +1,18 @@
-//! A segment of a log: a file of batches, their positions, and two sparse indexes.
+//! A log segment, which consists of a file of record batches, the positions of those batches and two sparse indexes.
+//!
+//! Only the last segment of a log is appended to. The other segments are immutable and are shared between clones of the log.
 //!
 //! Invariant: the `batches` are contiguous in the file from position 0 to `size`, and their offsets are increasing and at least
-//! `base`. Offsets between them may be missing, because a cleaner removed them here or on the leader. The records themselves are
-//! not kept in memory.
+//! `base`. Offsets may be missing between batches if compaction removed them on this replica or on the leader. The records
+//! themselves are not kept in memory.
 //!
 //! Source: `LogSegment`, `RollParams`.
 //!
-//! Called by: the log. Only the last segment is appended to; the others do not change and are shared by clones.
+//! Kafka differs: after finding an index entry, Kafka scans forward by reading batch headers from the page cache. This
+//! implementation keeps the position of every batch in memory (32 bytes per batch), so a search never touches the disk and every
+//! read covers whole batches.
 //!
-//! Kafka differs: from an index entry it searches on by reading batch headers from the page cache; here the position of every
-//! batch is in memory (32 bytes each), so that a search does not touch the disk, and a read only reads whole batches.
-//!
-//! Tests: situations in `tests/machines/golden/log`, `tests/machines/golden/recovery`; laws in
+//! Tests: golden scripts in `tests/machines/golden/log`, `tests/machines/golden/recovery`; property tests in
 //! `tests/machines/properties/log.rs`, `tests/machines/properties/recovery.rs`.
 
 mod files;
@@ -29,34 +30,34 @@ use tribunal_model::ids::{LeaderEpoch, Offset};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The position of a batch, and what is needed to find records in it.
+/// The file position of a batch, together with the metadata that lookups need.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StoredBatch {
-    /// Offset of its first record.
+    /// The offset of the batch's first record.
     pub base: Offset,
-    /// Its last offset minus its base offset.
+    /// The batch's last offset minus its base offset.
     pub last_delta: u32,
-    /// Its position in the file. Index entries have 32 bits for it, which limits the size of a segment.
+    /// The byte position of the batch in the file. Index entries store positions in 32 bits, which limits the size of a segment.
     pub position: u32,
-    /// Its size in bytes.
+    /// The size of the batch in bytes.
     pub size: u32,
-    /// The epoch of the leader that appended it.
+    /// The epoch of the leader that appended the batch.
     pub epoch: LeaderEpoch,
-    /// Its largest timestamp.
+    /// The largest timestamp in the batch.
     pub max_timestamp: Timestamp,
 }
 
 impl StoredBatch {
-    /// The offset of its last record.
+    /// Returns the offset of the batch's last record.
     pub(super) fn last(&self) -> Offset {
         self.base.plus(u64::from(self.last_delta))
     }
 }
 
-/// The bytes of a new entry of the offset index and of the time index, if there is one.
+/// The encoded entries, if any, to append to the offset index and the time index.
 pub(super) type IndexEntries = (Option<[u8; 8]>, Option<[u8; 12]>);
 
-/// The names of a segment's files.
+/// Whether a segment uses the regular file names or the cleaner's temporary file names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FileNames {
     Live,
@@ -68,25 +69,25 @@ pub(super) struct Segment {
     folder: Folder,
     file_names: FileNames,
     base: Offset,
-    /// When it was created or loaded.
+    /// The time at which the segment was created or loaded.
     created: Timestamp,
     size: u32,
     batches: Vec<StoredBatch>,
-    /// The batches with a producer id, in order.
+    /// The batches that have a producer ID, in log order.
     produced: Vec<Produced>,
     offset_index: OffsetIndex,
     time_index: TimeIndex,
-    /// The largest timestamp, and the last offset of the batch with it.
+    /// The largest timestamp in the segment, and the last offset of the batch that contains that timestamp.
     largest: Option<TimeEntry>,
 }
 
 impl Segment {
-    /// An empty segment without a file.
+    /// Creates an empty segment in memory, without creating its file.
     pub(super) fn new(folder: Folder, base: Offset, now: Timestamp) -> Self {
         Self::with_file_names(FileNames::Live, folder, base, now)
     }
 
-    /// A new segment for the cleaner.
+    /// Creates an empty segment that uses the cleaner's temporary file names.
     pub(super) fn cleaned(folder: Folder, base: Offset, now: Timestamp) -> Self {
         Self::with_file_names(FileNames::Cleaned, folder, base, now)
     }
@@ -106,12 +107,12 @@ impl Segment {
         }
     }
 
-    /// Creates its file. Errors: as [`Disk::append`].
+    /// Creates the segment's log file. Returns an error if [`Disk::append`] fails.
     pub(super) fn create(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.append(self.file(), Bytes::new()).map(|_| ())
     }
 
-    /// The base offset, which is its name. Its first batch starts there or later.
+    /// Returns the base offset, which is also the file name. The first batch starts at or after this offset.
     pub(super) fn base(&self) -> Offset {
         self.base
     }
@@ -120,43 +121,43 @@ impl Segment {
         self.size
     }
 
-    /// The offset after its last record; the base offset if it is empty.
+    /// Returns the offset after the last record, or the base offset if the segment is empty.
     pub(super) fn end(&self) -> Offset {
         self.batches.last().map_or(self.base, |batch| batch.last().next())
     }
 
-    /// The largest timestamp in it.
+    /// Returns the largest timestamp in the segment.
     pub(super) fn largest_timestamp(&self) -> Option<Timestamp> {
         self.largest.map(|entry| entry.timestamp)
     }
 
-    /// The largest timestamp, or when its file was modified if no record has one.
+    /// Returns the largest record timestamp, or the file's modification time if no record has a timestamp.
     pub(super) fn age_mark(&self, disk: &mut dyn Disk) -> Timestamp {
         let of_records = self.largest_timestamp().filter(|largest| largest.0 >= 0);
         of_records.unwrap_or_else(|| self.modified(disk))
     }
 
-    /// When its file was last written to.
+    /// Returns the modification time of the log file.
     pub(super) fn modified(&self, disk: &mut dyn Disk) -> Timestamp {
         disk.modified(self.file()).unwrap_or(self.created)
     }
 
-    /// The sizes of its two indexes.
+    /// Returns the sizes of the offset index and the time index, in bytes.
     pub(super) fn index_bytes(&self) -> (u64, u64) {
         (self.offset_index.size_bytes(), self.time_index.size_bytes())
     }
 
-    /// Its batches with a producer id, in order.
+    /// Returns the batches that have a producer ID, in log order.
     pub(super) fn produced(&self) -> &[Produced] {
         &self.produced
     }
 
-    /// All its batches.
+    /// Returns all batches in the segment.
     pub(super) fn batches(&self) -> &[StoredBatch] {
         &self.batches
     }
 
-    /// Its batches from the one with `offset` on, or the first after it.
+    /// Returns the batches whose last offset is at least `offset`.
     pub(super) fn batches_from(&self, offset: Offset) -> &[StoredBatch] {
         let start = self.offset_index.floor(offset).map_or(0, |entry| entry.batch);
         let from_entry = self.batches.get(start..).unwrap_or_default();
@@ -164,7 +165,7 @@ impl Segment {
         from_entry.get(before..).unwrap_or_default()
     }
 
-    /// The batches among which the first record with a timestamp of at least `timestamp` is.
+    /// Uses the time index to skip ahead, and returns the batches that may contain the first record at or after `timestamp`.
     pub(super) fn batches_since(&self, timestamp: Timestamp) -> &[StoredBatch] {
         match self.time_index.floor(timestamp) {
             Some(entry) => self.batches_from(entry.offset),
@@ -172,23 +173,25 @@ impl Segment {
         }
     }
 
-    /// Reads a whole batch. Errors: as [`Disk::read`].
+    /// Reads a whole batch. Returns an error if [`Disk::read`] fails.
     pub(super) fn read(&self, batch: &StoredBatch, disk: &mut dyn Disk) -> Result<Bytes, StorageError> {
         disk.read(self.file(), u64::from(batch.position), u64::from(batch.size))
     }
 
-    /// Whether the next batch has to go into a new segment: this one would exceed `segment.bytes`, its first batch is older than
-    /// `segment.ms`, or an index is full. If the first batch has no timestamp, the segment's age by the wall clock counts. A
-    /// compacted log rolls after `max.compaction.lag.ms` at the latest, because the cleaner does not clean the active segment
-    /// (KIP-354).
+    /// Returns whether the next batch must go into a new segment.
     ///
-    /// Kafka differs: a batch larger than a whole segment gets one of its own there; here it is rejected, but `segment.bytes`
-    /// cannot be less than 1 MB.
+    /// A segment is rolled if it would exceed `segment.bytes`, if its first batch is older than `segment.ms`, or if an index is
+    /// full. If the first batch has no timestamp, the segment's age is measured by the wall clock. A compacted log rolls after at
+    /// most `max.compaction.lag.ms`, because the cleaner never cleans the active segment (KIP-354).
+    ///
+    /// Kafka differs: Kafka rejects a batch that is larger than a whole segment, but does not allow `segment.bytes` below 1 MiB.
+    /// This log allows smaller segments and stores such a batch in a separate segment.
     pub(super) fn should_roll(&self, next: &BatchHeader, config: &TopicConfig, now: Timestamp) -> bool {
-        // An empty segment takes any batch: rolling it would create the same one again.
+        // An empty segment accepts any batch, because rolling would only recreate the same segment.
         let Some(first) = self.batches.first() else { return false };
         let size_then = u64::from(self.size) + u64::from(next.size);
-        // By the timestamps of records, so that a copy of the log rolls at the same places, whenever it is made (KIP-33).
+        // Measure the age by record timestamps, so that every replica rolls at the same offsets regardless of when it fetches the
+        // records (KIP-33).
         let age_ms = match first.max_timestamp.0 {
             0.. => next.max_timestamp.0.saturating_sub(first.max_timestamp.0),
             _ => now.0.saturating_sub(self.created.0),
@@ -203,13 +206,13 @@ impl Segment {
             || is_too_old
             || self.offset_index.is_full(config.segment_index_bytes)
             || self.time_index.is_full(config.segment_index_bytes)
-            // Index entries have 32 bits for the distance from the base offset.
+            // Index entries store the distance from the base offset in 32 bits.
             || next.last_offset().since(self.base) > u64::from(i32::MAX.cast_unsigned())
     }
 
-    /// Appends a batch to the file. Returns its index entries, for [`Segment::append_entries`].
+    /// Appends a batch to the log file and returns the index entries to pass to [`Segment::append_entries`].
     ///
-    /// Errors: as [`Disk::append`]; then nothing has changed.
+    /// If [`Disk::append`] fails, returns the error and leaves the segment unchanged.
     pub(super) fn append(
         &mut self,
         header: &BatchHeader,
@@ -217,13 +220,14 @@ impl Segment {
         interval_bytes: u64,
         disk: &mut dyn Disk,
     ) -> Result<IndexEntries, StorageError> {
-        assert_eq!(u64::try_from(batch.len()).ok(), Some(u64::from(header.size)), "a batch is appended whole");
+        assert_eq!(u64::try_from(batch.len()).ok(), Some(u64::from(header.size)), "the batch length must match the size in its header");
         let produced = Produced::of(header, &batch);
         disk.append(self.file(), batch)?;
         Ok(self.add(header, produced, interval_bytes))
     }
 
-    /// Appends entries to the index files. Errors: as [`Disk::append`]; recovery rebuilds missing entries.
+    /// Appends entries to the index files. Returns an error if [`Disk::append`] fails, in which case recovery rebuilds the missing
+    /// entries.
     pub(super) fn append_entries(&self, (offset_bytes, time_bytes): IndexEntries, disk: &mut dyn Disk) -> Result<(), StorageError> {
         if let Some(bytes) = offset_bytes {
             disk.append(self.offset_index_file(), Bytes::copy_from_slice(&bytes))?;
@@ -234,18 +238,18 @@ impl Segment {
         Ok(())
     }
 
-    /// Adds a batch that is at the end of the file. Returns its index entries, if the last ones are `index.interval.bytes`
-    /// behind.
+    /// Adds the batch at the end of the file to the in-memory state. Returns new index entries if more than `index.interval.bytes`
+    /// bytes have been written since the last entry.
     pub(super) fn add(&mut self, header: &BatchHeader, produced: Option<Produced>, interval_bytes: u64) -> IndexEntries {
-        assert!(header.base_offset >= self.end(), "offsets in a segment rise");
+        assert!(header.base_offset >= self.end(), "segment offsets must be increasing");
         let (position, batch, last) = (self.size, self.batches.len(), header.last_offset());
         let (last_delta, max_timestamp) = (header.last_offset_delta, header.max_timestamp);
         let (base, epoch) = (header.base_offset, header.leader_epoch.unwrap_or_default());
         self.batches.push(StoredBatch { base, last_delta, position, size: header.size, epoch, max_timestamp });
         self.produced.extend(produced);
-        self.size = position.checked_add(header.size).expect("a segment is rolled before its positions have 32 bits");
+        self.size = position.checked_add(header.size).expect("a segment is rolled before its size exceeds 32 bits");
         self.note_timestamp(TimeEntry { timestamp: max_timestamp, offset: last });
-        // The index is sparse: a search starts at the entry before, and reads on from there (`LogSegment.append`).
+        // The index is sparse, so a lookup starts at the preceding entry and scans forward (`LogSegment.append`).
         if u64::from(position).saturating_sub(self.offset_index.last_position()) <= interval_bytes {
             return (None, None);
         }
@@ -264,7 +268,7 @@ impl Segment {
         self.time_index.push_if_later(self.base, largest)
     }
 
-    /// Closes the segment: its time index ends with its largest timestamp. Errors: as [`Disk::append`].
+    /// Closes the segment by appending its largest timestamp to the time index. Returns an error if [`Disk::append`] fails.
     pub(super) fn close(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         match self.index_largest() {
             Some(bytes) => disk.append(self.time_index_file(), Bytes::copy_from_slice(&bytes)).map(|_| ()),
@@ -272,19 +276,20 @@ impl Segment {
         }
     }
 
-    /// The segment was closed before the process started.
+    /// Adds the final time index entry in memory only, as for a segment that was closed before the process started.
     pub(super) fn note_closed(&mut self) {
         self.index_largest();
     }
 
-    /// The log end offset after removing every batch that has `to` or a later offset.
+    /// Returns the end offset that the segment would have after removing every batch that contains an offset at or above `to`.
     pub(super) fn end_cut_at(&self, to: Offset) -> Offset {
         let keep = self.batches.partition_point(|batch| batch.last() < to);
         let last_kept = keep.checked_sub(1).and_then(|index| self.batches.get(index));
         last_kept.map_or(self.base, |batch| batch.last().next())
     }
 
-    /// Removes every batch that has `to` or a later offset, from the file and the indexes. Errors: as [`Disk::truncate`].
+    /// Removes every batch that contains an offset at or above `to` from the log file and the indexes. Returns an error if
+    /// [`Disk::truncate`] fails.
     pub(super) fn truncate_to(&mut self, to: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
         let keep = self.batches.partition_point(|batch| batch.last() < to);
         let Some(cut) = self.batches.get(keep).copied() else { return Ok(()) };
@@ -296,7 +301,7 @@ impl Segment {
         self.largest = None;
         // The largest timestamp may have been in a removed batch.
         for index in 0..keep {
-            let batch = self.batches.get(index).copied().expect("as many were kept");
+            let batch = self.batches.get(index).copied().expect("the index is below the number of retained batches");
             self.note_timestamp(TimeEntry { timestamp: batch.max_timestamp, offset: batch.last() });
         }
         if let Some(length) = self.offset_index.cut(to) {
@@ -308,10 +313,10 @@ impl Segment {
         Ok(())
     }
 
-    /// Flushes the log file and, if the segment is closed, its indexes. Errors: as [`Disk::sync`].
+    /// Flushes the log file, and also the indexes if the segment is closed. Returns an error if [`Disk::sync`] fails.
     ///
-    /// Kafka differs: it flushes the indexes every time, which costs little for memory-mapped files. Recovery rebuilds them, so
-    /// nothing depends on it.
+    /// Kafka differs: Kafka always flushes the indexes, which is cheap for memory-mapped files. Correctness does not depend on that
+    /// flush, because recovery rebuilds the indexes.
     pub(super) fn sync(&self, is_closed: bool, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.sync(self.file())?;
         for index in [self.offset_index_file(), self.time_index_file()] {
@@ -322,7 +327,8 @@ impl Segment {
         Ok(())
     }
 
-    /// Appends the bytes of batches that were added by [`Segment::add`]. Errors: as [`Disk::append`].
+    /// Writes the bytes of batches that have already been registered with [`Segment::add`]. Returns an error if [`Disk::append`]
+    /// fails.
     pub(super) fn write_noted(&self, batches: Bytes, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.append(self.file(), batches).map(|_| ())
     }

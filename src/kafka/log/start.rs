@@ -1,14 +1,16 @@
-//! Advancing the log start offset, and deleting a whole log.
+//! Advances the log start offset and deletes whole logs.
 //!
-//! Invariant: the log start offset only advances, never beyond the log end offset. Segments below it are deleted by the next
-//! retention check. A log is deleted atomically: after a power failure all of it exists or nothing.
+//! The log start offset advances when a client sends a DeleteRecords request, or when a follower learns the leader's log start
+//! offset. The next retention check deletes the segments below that offset. A whole log is deleted when its partition is removed
+//! from the broker.
+//!
+//! Invariant: the log start offset only moves forward and never exceeds the log end offset. Deleting a log is atomic: after a power
+//! failure, the log either exists completely or does not exist at all.
 //!
 //! Source: `UnifiedLog.maybeIncrementLogStartOffset`, `deleteOldSegments`, `LogManager.asyncDelete`.
 //!
-//! Called by: replica (DeleteRecords, a follower that learns the leader's log start offset, a partition that is removed from the
-//! broker); raft.
-//!
-//! Kafka differs: the files of a deleted log are deleted after `file.delete.delay.ms` there; here at once.
+//! Kafka differs: Kafka waits `file.delete.delay.ms` before removing the files of a deleted log, whereas this implementation
+//! removes them immediately.
 
 use super::location::LogLocation;
 use super::partition_log::PartitionLog;
@@ -19,22 +21,22 @@ use tribunal_model::files::Folder;
 use tribunal_model::ids::Offset;
 
 impl PartitionLog {
-    /// Advances the log start offset to `to`, unless it is there or beyond already. Returns whether it moved.
+    /// Advances the log start offset to `to`, unless it is already at or beyond `to`. Returns whether the offset changed.
     ///
-    /// Errors: as [`Disk`]'s calls; the log is fenced then.
+    /// If a [`Disk`] operation fails, fences the log and returns the error.
     pub fn advance_start(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let old = self.start_offset();
         if to <= old {
             return Ok(false);
         }
-        assert!(to <= self.end_offset(), "the log start offset is at most the log end offset");
+        assert!(to <= self.end_offset(), "the log start offset must not exceed the log end offset");
         self.check_fence()?;
         let moved = self.move_start(to, cx);
         self.fencing(moved, cx)?;
         Ok(true)
     }
 
-    /// The one place where the log start offset advances, other than by starting anew.
+    /// Advances the log start offset. Apart from a full reset of the log, every advance goes through this method.
     pub(super) fn move_start(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let old = self.start_offset();
         if to <= old {
@@ -46,19 +48,21 @@ impl PartitionLog {
         if epochs.truncate_from_start(to) { self.write_epochs(epochs, cx) } else { Ok(()) }
     }
 
-    /// Deletes the log atomically: its folder is renamed first, so that no start loads it.
+    /// Deletes the log atomically. The partition directory is renamed first, so that recovery will not load a partially deleted
+    /// log.
     ///
-    /// Errors: as [`Disk`]'s calls. If flushing the log directory fails, the old name may reappear after a power failure.
+    /// Returns an error if a [`Disk`] operation fails. If the log directory cannot be flushed, the old directory name may reappear
+    /// after a power failure.
     pub fn delete(self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         cx.rename_folder(self.location.folder(), Folder::Deleted(self.location.directory, self.location.partition))?;
-        cx.emit(LogFact::LogDeleted { partition: self.partition() }); // whatever becomes of the rest, no start finds it there
+        cx.emit(LogFact::LogDeleted { partition: self.partition() }); // The log is gone even if the remaining steps fail.
         self.location.sync_directory(cx)?;
         remove_deleted(self.location, cx)
     }
 }
 
-/// Deletes the files of a deleted log: at once, or at the next start if the process ended in between. Errors: as
-/// [`Disk::delete`].
+/// Removes the files of a deleted log, either immediately or, after a crash, at the next startup. Returns an error if
+/// [`Disk::delete`] fails.
 fn remove_deleted(location: LogLocation, disk: &mut dyn Disk) -> Result<(), StorageError> {
     let folder = Folder::Deleted(location.directory, location.partition);
     for name in disk.list(folder) {
@@ -67,7 +71,7 @@ fn remove_deleted(location: LogLocation, disk: &mut dyn Disk) -> Result<(), Stor
     if location.folder_sync.is_on() { disk.sync_folder(folder) } else { Ok(()) }
 }
 
-/// Completes an interrupted deletion at a start. Errors: as [`Disk::delete`].
+/// Completes an interrupted log deletion at startup. Returns an error if [`Disk::delete`] fails.
 pub fn finish_deletion(location: impl Into<LogLocation>, disk: &mut dyn Disk) -> Result<(), StorageError> {
     remove_deleted(location.into(), disk)
 }

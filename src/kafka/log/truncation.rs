@@ -1,15 +1,17 @@
-//! Truncates a log where it diverges from the leader's, or all of it if the leader's starts beyond its end.
+//! Truncates a follower's log.
 //!
-//! Invariant: files are deleted from the end backwards, so that a crash leaves a prefix of the log. The event is emitted before
-//! the truncation: after a crash in between the log has more than the event says, never less.
+//! When a follower learns where its log diverges from the leader's log, it removes all records from that offset onward. If the
+//! leader's log starts beyond the end of the follower's log, the follower deletes its whole log and continues from the leader's log
+//! start offset.
+//!
+//! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log. The event is emitted before the
+//! truncation, so after a crash the log may contain more records than the event reports, but never fewer.
 //!
 //! Source: `LocalLog.truncateTo`, `truncateFullyAndStartAt`; KIP-101, KIP-279.
 //!
-//! Called by: replica and raft, for a follower that has learned where its log diverges.
-//!
-//! Kafka differs: it stores the truncated epochs in the background; here in the same turn. It relies on the file system's journal
-//! for the order in which segments are deleted; here the folder is flushed, because a disk could otherwise restore a deleted
-//! segment behind new records after a power failure.
+//! Kafka differs: Kafka persists the truncated leader epochs in the background, whereas this implementation persists them
+//! synchronously. Kafka also relies on the file system's journal to order segment deletions. This implementation flushes the
+//! directory instead, because a power failure could otherwise bring back a deleted segment after new records have been appended.
 
 use std::sync::Arc;
 
@@ -22,11 +24,13 @@ use tribunal_model::event::{LogFact, TruncationReason};
 use tribunal_model::ids::Offset;
 
 impl PartitionLog {
-    /// Removes every batch that has `to` or a later offset, and the epochs that start at `to` or later. The latter also if the
-    /// log ends before `to`, since an epoch may have started at its end without a record.
+    /// Removes every batch that contains an offset at or above `to`, and every epoch that starts at or after `to`. Epochs are
+    /// removed even if no batch is removed, because an epoch without records may start at the log end offset.
     ///
-    /// Afterwards the log ends at `to`, or before it if `to` is within a batch, or at its start offset if that is beyond. Errors:
-    /// as the disk's calls; then the log is fenced.
+    /// The log normally ends at `to` afterward. The log ends earlier if `to` falls within a batch, and ends at the log start offset
+    /// if `to` is below that offset.
+    ///
+    /// If a disk operation fails, fences the log and returns the error.
     pub fn truncate_to(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
         let done = self.try_truncate(to, why, cx);
@@ -42,41 +46,41 @@ impl PartitionLog {
         if epochs.truncate_from_end(to.min(self.end_offset())) { self.write_epochs(epochs, cx) } else { Ok(()) }
     }
 
-    /// The one place where the end of a log is removed.
+    /// Removes the end of the log. All partial truncations go through this method.
     fn cut(&mut self, from: Offset, to: Offset, why: TruncationReason, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let end = self.end_if_cut_at(to);
-        assert!(end < from, "a truncation removes records");
+        assert!(end < from, "a truncation must remove at least one record");
         cx.emit(LogFact::LogTruncated { partition: self.partition(), from, to: end, why });
         let drops_segments = self.active.base() > to;
         while self.active.base() > to {
             self.active.delete(cx)?;
             let previous = Arc::make_mut(&mut self.closed).pop();
-            self.active = previous.expect("a segment starts at or before the truncation");
+            self.active = previous.expect("a segment starts at or before the truncation offset");
         }
         Arc::make_mut(&mut self.active).truncate_to(to, cx)?;
         if drops_segments {
             self.location.sync_folder(cx)?;
             self.is_folder_unsynced = false;
         }
-        assert_eq!(self.end_offset(), end, "the log ends at the reported offset");
+        assert_eq!(self.end_offset(), end, "the log must end at the reported offset");
         if !self.producers.is_empty() {
             let before = Arc::clone(&self.producers);
             self.rebuild_producers(&before);
         }
-        // New records at these offsets are not flushed yet.
+        // Records that are appended at the truncated offsets will need a new flush.
         self.flushed = self.flushed.min(end);
         self.note_cut(end);
-        self.start = self.start.min(end); // a cut in the batch that holds the start takes all of that batch
+        self.start = self.start.min(end); // Truncation removes whole batches, even one that contains the log start offset.
         Ok(())
     }
 
-    /// The result of the last cleaning does not apply to new records at the same offsets.
+    /// Records a truncation for the cleaner, because the last cleaning does not cover new records that reuse the truncated offsets.
     fn note_cut(&mut self, end: Offset) {
         self.cuts += 1;
         self.first_dirty = self.first_dirty.map(|first| first.min(end));
     }
 
-    /// The log end offset after a truncation to `to`.
+    /// Returns the end offset that the log would have after a truncation to `to`.
     #[must_use]
     pub fn end_if_cut_at(&self, to: Offset) -> Offset {
         if to >= self.end_offset() {
@@ -87,8 +91,10 @@ impl PartitionLog {
         holder.map_or(self.start_offset(), |segment| segment.end_cut_at(to))
     }
 
-    /// Deletes the closed segments that are wholly below `start`, which a snapshot replaces. Returns whether there were any.
-    /// Errors: as the disk's calls; then the log is fenced.
+    /// Deletes the closed segments that lie entirely below `start`, because a snapshot has replaced them. Returns whether any
+    /// segment was deleted.
+    ///
+    /// If a disk operation fails, fences the log and returns the error.
     pub fn drop_segments_below(&mut self, start: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         self.check_fence()?;
         let done = self.try_drop_segments_below(start, cx);
@@ -100,7 +106,7 @@ impl PartitionLog {
         if count == 0 {
             return Ok(false);
         }
-        // The oldest comes first: a power failure half-way leaves a log without a gap.
+        // Delete the oldest segment first, so that a power failure partway through cannot leave a gap in the log.
         for segment in Arc::make_mut(&mut self.closed).drain(..count) {
             segment.delete(cx)?;
         }
@@ -110,9 +116,11 @@ impl PartitionLog {
         Ok(true)
     }
 
-    /// Deletes the whole log and starts a new one at `offset`, because the leader no longer has the next records.
+    /// Deletes all records and resets the log to `offset`. A follower does this when the leader no longer has the records that the
+    /// follower needs next.
     ///
-    /// Afterwards the log is empty, with start and end at `offset`. Errors: as the disk's calls; then the log is fenced.
+    /// Afterward, the log is empty, and both its start offset and its end offset equal `offset`. If a disk operation fails, fences
+    /// the log and returns the error.
     pub fn restart_at(&mut self, offset: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         self.check_fence()?;
         let done = self.try_restart(offset, cx);
@@ -140,7 +148,7 @@ impl PartitionLog {
         if start != offset {
             cx.emit(LogFact::LogStartAdvanced { partition, old: start, new: offset });
         }
-        // The epochs belong to the deleted records: with them the next comparison with the leader would go wrong
+        // Clear the epochs of the deleted records, because they would make the next divergence check against the leader incorrect
         // (`UnifiedLog.truncateFullyAndStartAt`).
         let had_epochs = self.latest_epoch().is_some();
         if had_epochs { self.write_epochs(EpochCache::default(), cx) } else { Ok(()) }

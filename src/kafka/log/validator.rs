@@ -1,12 +1,11 @@
-//! The checks of a batch before a leader appends it, and the timestamps that it gets.
+//! Validates a batch and determines its timestamps before the leader appends it.
 //!
-//! Invariant: a valid batch can be decoded by every reader; an invalid one leaves no trace in the log.
+//! The leader checks the batch's size, checksum, offsets, keys and timestamps. A compressed batch is decompressed for validation
+//! but stored as it was received (`compression.type = producer`).
+//!
+//! Invariant: every consumer can decode a batch that passes validation, and an invalid batch leaves the log unchanged.
 //!
 //! Source: `LogValidator`, `UnifiedLog.analyzeAndValidateRecords`; KIP-32 and KIP-937 (timestamps).
-//!
-//! Called by: the log, on an append as leader.
-//!
-//! A compressed batch is decompressed for the checks, and stored as it came (`compression.type = producer`).
 
 use bytes::Bytes;
 
@@ -18,52 +17,57 @@ use tribunal_model::time::{Duration, Timestamp};
 /// The origin of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
-    /// A producer.
+    /// The batch comes from a producer.
     Client,
-    /// The active controller, for the metadata log: control records are allowed, sizes and timestamps are not checked.
+    /// The batch comes from the active controller and is for the metadata log. Control records are allowed, and sizes and
+    /// timestamps are not checked.
     RaftLeader,
 }
 
-/// A batch that may be appended.
+/// A batch that has passed validation.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Valid {
-    /// Its header as it came.
+    /// The batch header as it was received.
     pub header: BatchHeader,
-    /// The type of timestamps that it is stored with.
+    /// The timestamp type to store in the batch.
     pub timestamp_type: TimestampType,
-    /// The largest timestamp that it is stored with.
+    /// The maximum timestamp to store in the batch.
     pub max_timestamp: Timestamp,
 }
 
-/// Checks one batch by the topic's configuration. `now` is the leader's wall clock.
+/// Validates one batch against the topic configuration. `now` is the time on the leader's wall clock.
 ///
-/// Errors: `MESSAGE_TOO_LARGE` above `max.message.bytes`; `CORRUPT_MESSAGE` if the header or the checksum is wrong;
-/// `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or a record for a compacted topic has no
-/// key; `INVALID_TIMESTAMP` if a CreateTime is further from `now` than the topic allows.
+/// Returns one of these errors if the batch is invalid:
+///
+/// * `MESSAGE_TOO_LARGE` if the batch exceeds `max.message.bytes`.
+/// * `CORRUPT_MESSAGE` if the header or the checksum is invalid.
+/// * `INVALID_RECORD` if the records, offsets or attributes are not valid for a client, or if a record for a compacted topic has no
+///   key.
+/// * `INVALID_TIMESTAMP` if a `CreateTime` timestamp is further from `now` than the topic allows.
 pub(super) fn validate(batch: &Bytes, config: &TopicConfig, origin: Origin, now: Timestamp) -> Result<Valid, ErrorCode> {
     let header = BatchHeader::parse(batch).map_err(|_| ErrorCode::CorruptMessage)?;
     if origin == Origin::Client && header.size > config.max_message_bytes {
         return Err(ErrorCode::MessageTooLarge);
     }
     verify_body(&header, batch).map_err(|_| ErrorCode::CorruptMessage)?;
-    // A producer numbers the records of a batch from 0 without gaps, and the leader adds its end offset
+    // A producer numbers the records in a batch consecutively from 0, and the leader adds its log end offset to those numbers
     // (`LogValidator.validateBatch`).
     if header.base_offset.0 != 0 || header.count == 0 || header.count - 1 != header.last_offset_delta {
         return Err(ErrorCode::InvalidRecord);
     }
-    // Only coordinators and leaders write control records. From a client they could end the transaction of another one.
+    // Only coordinators and leaders may write control records. Otherwise a client could end another client's transaction.
     if origin == Origin::Client && header.attributes.is_control() {
         return Err(ErrorCode::InvalidRecord);
     }
     let max_timestamp = check_records(&header, batch, config, origin, now)?;
     Ok(match config.message_timestamp_type {
-        // All records get the leader's time, so it is the largest one, too.
+        // Every record gets the leader's current time, so that time is also the maximum timestamp.
         TimestampType::LogAppendTime => Valid { header, timestamp_type: TimestampType::LogAppendTime, max_timestamp: now },
         TimestampType::CreateTime => Valid { header, timestamp_type: TimestampType::CreateTime, max_timestamp },
     })
 }
 
-/// Checks the records. Returns their largest timestamp.
+/// Validates the records in a batch and returns their largest timestamp.
 fn check_records(
     header: &BatchHeader,
     batch: &Bytes,
@@ -78,13 +82,13 @@ fn check_records(
     let mut max_timestamp = Timestamp::NONE;
     let read = each_record(header, &unpacked, |record| {
         is_in_time &= !guards || is_near(record.timestamp, now, config);
-        // Compaction goes by keys: the cleaner would drop a record without one.
+        // Compaction is based on keys, so the cleaner would remove a record that has no key.
         has_keys &= !wants_keys || record.key.is_some();
         max_timestamp = max_timestamp.max(record.timestamp);
         Ok(())
     });
     match read {
-        // There are as many records as offsets, and the offsets are increasing: so each has a record.
+        // The record count equals the offset count and the offsets are increasing, so every offset has a record.
         Ok(()) if !has_keys => Err(ErrorCode::InvalidRecord),
         Ok(()) if is_in_time => Ok(max_timestamp),
         Ok(()) => Err(ErrorCode::InvalidTimestamp),
@@ -93,7 +97,8 @@ fn check_records(
 }
 
 // ANCHOR: timestamp-guard
-/// Whether a CreateTime is within the topic's limits around the leader's clock; always true without a timestamp.
+/// Returns whether a `CreateTime` timestamp is as close to the leader's clock as the topic requires. A record without a timestamp
+/// always passes.
 fn is_near(timestamp: Timestamp, now: Timestamp, config: &TopicConfig) -> bool {
     let behind = now.0.saturating_sub(timestamp.0);
     timestamp == Timestamp::NONE

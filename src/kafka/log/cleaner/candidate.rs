@@ -1,14 +1,12 @@
-//! Decides whether a log should be cleaned, and which part.
+//! Decides whether a log needs cleaning, and which range of offsets to clean.
 //!
-//! It should if more than `min.cleanable.dirty.ratio` of its bytes are dirty, or its oldest dirty record is older than
-//! `max.compaction.lag.ms`. The part starts where the last cleaning ended, and ends before the first segment that is active, has
-//! an uncommitted record, or has one younger than `min.compaction.lag.ms`.
+//! A log needs cleaning if its ratio of dirty bytes exceeds `min.cleanable.dirty.ratio`, or if its oldest dirty record is older
+//! than `max.compaction.lag.ms`. The cleanable range starts where the previous cleaning ended. The range ends before the first
+//! segment that is active, contains an uncommitted record, or contains a record newer than `min.compaction.lag.ms`.
 //!
-//! Invariant: this module only reads.
+//! Invariant: this module never modifies the log.
 //!
 //! Source: `LogCleanerManager.grabFilthiestCompactedLog`, `cleanableOffsets`, `maxCompactionDelay`, `LogToClean`.
-//!
-//! Called by: `broker/cleaner`.
 
 use std::cmp::Ordering;
 
@@ -18,22 +16,22 @@ use tribunal_model::context::Disk;
 use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::time::{Duration, Timestamp};
 
-/// The part of a log that can be cleaned.
+/// The range of a log that can be cleaned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidate {
     pub partition: TopicPartition,
     /// The first dirty offset.
     pub first_dirty: Offset,
-    /// The end (exclusive) of what can be cleaned.
+    /// The end offset (exclusive) of the cleanable range.
     pub end: Offset,
-    /// The dirty bytes that can be cleaned.
+    /// The number of dirty bytes in the cleanable range.
     pub cleanable_bytes: u64,
-    /// The same with the clean bytes before them.
+    /// The sum of `cleanable_bytes` and the clean bytes that precede the range.
     pub total_bytes: u64,
 }
 
 impl Candidate {
-    /// Compares the ratios of dirty bytes.
+    /// Compares two candidates by their ratio of dirty bytes.
     #[must_use]
     pub fn compare_dirt(&self, other: &Self) -> Ordering {
         let cross = |one: &Self, two: &Self| u128::from(one.cleanable_bytes) * u128::from(two.total_bytes);
@@ -42,7 +40,7 @@ impl Candidate {
 }
 
 impl PartitionLog {
-    /// The part to clean, if the log should be cleaned now.
+    /// Returns the range to clean, or `None` if the log does not need cleaning now.
     pub fn cleaning_candidate(&self, high_watermark: Offset, now: Timestamp, disk: &mut dyn Disk) -> Option<Candidate> {
         if !self.config.cleanup_policy.compact || self.is_fenced() {
             return None;
@@ -57,46 +55,46 @@ impl PartitionLog {
         is_worth_it.then_some(Candidate { partition: self.partition(), first_dirty, end, cleanable_bytes, total_bytes })
     }
 
-    /// The end of the last cleaning. If the log was truncated below it, or starts after it, the log start offset.
+    /// Returns the offset at which the previous cleaning ended, or the log start offset if that offset is no longer within the log.
     fn first_dirty_now(&self) -> Offset {
         let known = self.first_dirty.filter(|first| (self.start..=self.end_offset()).contains(first));
         known.unwrap_or(self.start)
     }
 
-    /// The base offset of the first segment that must not be cleaned.
+    /// Returns the base offset of the first segment that must not be cleaned.
     fn first_uncleanable(&self, first_dirty: Offset, high_watermark: Offset, now: Timestamp, disk: &mut dyn Disk) -> Offset {
         let lag = self.config.min_compaction_lag;
         let is_young = |segment: &&Segment| segment.age_mark(disk) > now.minus(lag);
         let young = if lag == Duration::ZERO { None } else { self.closed_from(first_dirty).find(is_young).map(Segment::base) };
         let bound = young.unwrap_or(self.active.base()).min(high_watermark).min(self.active.base()).max(first_dirty);
-        // The segment with the bound is not cleaned, nor is any after it.
+        // The cleanable range excludes the segment that contains `bound` and all later segments.
         self.closed_from(bound).next().map_or(self.active.base(), Segment::base)
     }
 
-    /// Whether the first batch of the oldest dirty segment is older than `max.compaction.lag.ms`.
+    /// Returns whether the first batch of the oldest dirty segment is older than `max.compaction.lag.ms`.
     fn is_overdue(&self, first_dirty: Offset, now: Timestamp) -> bool {
         let lag = self.config.max_compaction_lag;
         if lag == Duration::MAX {
             return false;
         }
         let firsts = self.closed_from(first_dirty).filter_map(|segment| segment.batches().first());
-        // Batches without a timestamp do not count (`LogCleanerManager.maxCompactionDelay`).
+        // Ignore batches that have no timestamp (`LogCleanerManager.maxCompactionDelay`).
         let oldest = firsts.map(|batch| batch.max_timestamp).filter(|first| first.0 > 0).min();
         oldest.is_some_and(|oldest| oldest < now.minus(lag))
     }
 
-    /// The base offset of the oldest segment, which may be below the log start offset.
+    /// Returns the base offset of the oldest segment, which may be below the log start offset.
     pub(in crate::log) fn start_of_all(&self) -> Offset {
         self.segments().next().map_or(self.start, Segment::base)
     }
 
-    /// The closed segments from the one with `from` on.
+    /// Returns the closed segments, starting with the segment that contains `from`.
     fn closed_from(&self, from: Offset) -> impl Iterator<Item = &Segment> {
         let active = self.active.base();
         self.segments_from(from).take_while(move |segment| segment.base() < active)
     }
 
-    /// The closed segments from the one with `from` to the last that starts before `to`.
+    /// Returns the closed segments that start before `to`, beginning with the segment that contains `from`.
     pub(super) fn closed_between(&self, from: Offset, to: Offset) -> impl Iterator<Item = &Segment> {
         self.closed_from(from).take_while(move |segment| segment.base() < to)
     }

@@ -1,27 +1,29 @@
-//! Groups neighbouring segments that are cleaned into one: as many as fit into a segment by their size before cleaning.
+//! Groups adjacent segments into runs, each of which the cleaner merges into a single new segment.
 //!
-//! Invariant: every segment is in one run, in order. No run has a larger range of offsets than an index entry can express
-//! (KAFKA-5413).
+//! A run contains as many segments as fit into one segment, based on their sizes before cleaning.
 //!
-//! Source: `Cleaner.groupSegmentsBySize`. Called by: [`super::job`].
+//! Invariant: every segment belongs to exactly one run, and the runs are in log order. No run spans more offsets than an index
+//! entry can represent (KAFKA-5413).
+//!
+//! Source: `Cleaner.groupSegmentsBySize`.
 
 use tribunal_model::config::TopicConfig;
 use tribunal_model::ids::Offset;
 
-/// What grouping needs of a segment.
+/// The offset range and sizes of a segment, which determine how it is grouped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Sized {
-    /// Its first offset.
+    /// The base offset of the segment.
     pub(super) base: Offset,
     /// The base offset of the next segment.
     pub(super) end: Offset,
-    /// Its bytes.
+    /// The size of the log file in bytes.
     pub(super) bytes: u64,
-    /// The bytes of its offset index and of its time index.
+    /// The sizes of the offset index and the time index, in bytes.
     pub(super) index_bytes: (u64, u64),
 }
 
-/// Groups segments; each is given by its base offset.
+/// Groups segments into runs. Each run is returned as a list of base offsets.
 pub(super) fn group(segments: &[Sized], config: &TopicConfig) -> Vec<Vec<Offset>> {
     let mut runs: Vec<(Sized, Vec<Offset>)> = Vec::new();
     for segment in segments {
@@ -43,7 +45,7 @@ fn fits(so_far: &Sized, next: &Sized, config: &TopicConfig) -> bool {
     so_far.bytes + next.bytes <= config.segment_bytes
         && so_far.index_bytes.0 + next.index_bytes.0 <= config.segment_index_bytes
         && so_far.index_bytes.1 + next.index_bytes.1 <= config.segment_index_bytes
-        // An empty segment gets no index entry, so its distance does not matter.
+        // An empty segment adds no index entries, so its distance from the run's base offset does not matter.
         && (next.bytes == 0 || spans <= u64::from(i32::MAX.cast_unsigned()))
 }
 

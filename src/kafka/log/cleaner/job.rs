@@ -1,20 +1,22 @@
-//! The cleaning of one log, in steps.
+//! Cleans one log incrementally, in two phases.
+//!
+//! In the first phase, the cleaner reads the dirty segments and builds a map from each key to its latest offset. In the second
+//! phase, the cleaner rewrites the segments without the records that have been superseded.
 //!
 //! ```text
 //!   begin ──► mapping, one segment per step ──► cleaning, one run of segments per step ──► finished
-//!     └─────────────┴── aborted: the log was truncated meanwhile, or is no longer compacted
+//!     └─────────────┴── aborted: the log was truncated in the meantime, or is no longer compacted
 //!                       failed: a batch cannot be read, or the map is too small
 //! ```
 //!
-//! Between two steps the log is in use: records are appended, its start offset advances, and retention deletes its oldest
-//! segments. Only a truncation invalidates the plan. If the topic is no longer compacted, the log is left as it is.
+//! The log stays in use between steps: records are appended, the log start offset advances, and retention deletes the oldest
+//! segments. Only a truncation invalidates the cleaning plan. If compaction is disabled for the topic, the cleaner stops and leaves
+//! the log as it is.
 //!
-//! Invariant: the part that a finished cleaning marks as clean has one record of each key, and tombstones until their delete
-//! horizon.
+//! Invariant: the range that a finished cleaning marks as clean contains one record per key, and retains tombstones until their
+//! delete horizon.
 //!
-//! Source: `Cleaner.clean`, `buildOffsetMap`; KAFKA-3587 (a map that is too small), KAFKA-5413 (grouping).
-//!
-//! Called by: `broker/cleaner`.
+//! Source: `Cleaner.clean`, `buildOffsetMap`; KAFKA-3587 (an offset map that is too small), KAFKA-5413 (grouping).
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -34,16 +36,16 @@ use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::record::{each_record, unpack};
 use tribunal_model::time::Timestamp;
 
-/// A cleaning in progress.
+/// The state of a log cleaning that is in progress.
 #[derive(Clone, Debug)]
 pub struct Cleaning {
     plan: Candidate,
     rules: CleanerRules,
-    /// The number of truncations of the log at the start.
+    /// The log's truncation count when the cleaning began.
     cuts: u64,
     map: OffsetMap,
     phase: Phase,
-    /// With `tombstone-clock = segment-mtime`: tombstones are kept in segments that were modified after this time.
+    /// With `tombstone-clock = segment-mtime`, the cleaner retains tombstones in segments that were modified after this time.
     mtime_horizon: Timestamp,
     bytes_before: u64,
     bytes_after: u64,
@@ -51,36 +53,36 @@ pub struct Cleaning {
 
 #[derive(Clone, Debug)]
 enum Phase {
-    /// Segments to be read into the map, by base offset.
+    /// The base offsets of the segments that have not been read into the offset map yet.
     Mapping(VecDeque<Offset>),
     Running {
-        /// Runs of segments to be cleaned.
+        /// The runs of segments that have not been cleaned yet.
         runs: VecDeque<Vec<Offset>>,
-        /// The last batch of each producer.
+        /// The last offset of each producer's last batch.
         producers: SortedMap<ProducerId, Offset>,
-        /// The producers with a batch after their last marker, as far as the log was cleaned.
+        /// The producers that have a batch after their last transaction marker, in the part of the log cleaned so far.
         in_transaction: SortedSet<ProducerId>,
     },
 }
 
-/// The result of a step.
+/// The result of one cleaning step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// More steps follow.
+    /// The cleaning needs more steps.
     Continues,
     /// The cleaning is complete.
     Finished,
-    /// The log was truncated or is no longer compacted: the plan is invalid.
+    /// The cleaning was abandoned because the log was truncated or is no longer compacted.
     Aborted,
-    /// The log cannot be cleaned; the event `CleaningFailed` has the reason.
+    /// The log cannot be cleaned. The `CleaningFailed` event gives the reason.
     Failed,
 }
 
 impl Cleaning {
-    /// Starts to clean a log.
+    /// Starts cleaning a log.
     #[must_use]
     pub fn begin(plan: Candidate, rules: CleanerRules, log: &PartitionLog, cx: &mut Context<'_>) -> Self {
-        assert_eq!(plan.partition, log.partition(), "the plan is for this log");
+        assert_eq!(plan.partition, log.partition(), "the cleaning plan must belong to this log");
         cx.emit(LogFact::CleaningStarted { partition: plan.partition, first_dirty: plan.first_dirty, end: plan.end });
         let dirty = log.closed_between(plan.first_dirty, plan.end).map(crate::log::segment::Segment::base).collect();
         let last_clean = log.closed_between(log.start_of_all(), plan.first_dirty).last();
@@ -102,9 +104,9 @@ impl Cleaning {
         self.plan.partition
     }
 
-    /// Errors: as the disk's calls; the log is fenced then.
+    /// Performs the next step of the cleaning. If a disk operation fails, fences the log and returns the error.
     pub fn step(&mut self, log: &mut PartitionLog, cx: &mut Context<'_>) -> Result<Progress, StorageError> {
-        // After a truncation the planned offsets may have other records.
+        // After a truncation, the planned offsets may hold different records.
         if log.cuts != self.cuts || log.is_fenced() || !log.config.cleanup_policy.compact {
             return Ok(Progress::Aborted);
         }
@@ -149,56 +151,56 @@ impl Cleaning {
         }
     }
 
-    /// Reads the dirty part of a segment into the map. Returns whether the map is full.
+    /// Reads the dirty part of a segment into the offset map. Returns whether the map is full.
     ///
-    /// Errors: [`StorageError::Corrupt`] for a batch that cannot be read, and, with `cleaner-partial-map = off`, for a segment with more
-    /// offsets than the map can hold: that rule maps whole segments only, and its cleaner stops at one that is too large.
+    /// Returns [`StorageError::Corrupt`] if a batch cannot be read. With `cleaner-partial-map = off`, the cleaner maps only whole
+    /// segments, so this method also returns that error if the segment has more offsets than the map can hold.
     fn map_segment(&mut self, log: &PartitionLog, base: Offset, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let Some(segment) = log.segments_from(base).next().filter(|segment| segment.base() == base) else { return Ok(false) };
         let (from, end) = (self.plan.first_dirty.max(log.start_offset()), segment.end());
         if self.rules.partial_map == Switch::Off && end.since(base) > self.map.remaining() {
             let (offsets, room) = (end.since(base), self.rules.map_keys);
             if offsets <= room {
-                return Ok(true); // the next cleaning has room for it
+                return Ok(true); // The segment will fit into the map of the next cleaning.
             }
             let why = format!("{offsets} offsets in the segment at {base}, and the map has room for {room} keys");
             return Err(StorageError::Corrupt { what: "cleaning", why });
         }
         for stored in segment.batches_from(from) {
             let VerifiedBatch { header, bytes: batch } = segment.read_verified(stored, cx)?;
-            // The key of a control record says what kind it is. In the map it could replace the same bytes as the key of a data
-            // record (KAFKA-14055).
-            // Nor do aborted records supersede committed ones.
+            // The key of a control record encodes the record's type, and in the map it could supersede a data record whose key has
+            // the same bytes (KAFKA-14055). Aborted records are skipped too, because they must not supersede committed records.
             if !header.attributes.is_control() && !log.is_aborted(&header) {
                 let unpacked = unpack(&header, &batch)?;
                 let mut fits = true;
                 each_record(&header, &unpacked, |record| {
-                    // The first batch may begin below the dirty part.
+                    // The first batch may start before the first dirty offset.
                     if let Some(key) = record.key.filter(|_| fits && record.offset >= from) {
                         fits = self.map.put(unpacked.slice_ref(key), record.offset);
                     }
                     Ok(())
                 })?;
-                // What did not fit is left for the next cleaning, which starts there (KAFKA-3587).
+                // The next cleaning starts at the first record that did not fit into the map (KAFKA-3587).
                 if !fits {
                     return Ok(true);
                 }
             }
             self.map.advance(header.last_offset());
         }
-        // An earlier cleaning may have removed the last offsets of the segment: nothing is missing up to its end.
+        // An earlier cleaning may have removed the last offsets of the segment, so mark the segment as mapped up to its end.
         if let Some(last) = end.previous() {
             self.map.advance(last);
         }
         Ok(false)
     }
 
-    /// The end of the cleaning: after the last record in the map.
+    /// Returns the end offset of this cleaning, which is the offset after the last mapped record.
     fn end(&self) -> Offset {
         self.map.latest().map_or(self.plan.first_dirty, Offset::next).max(self.plan.first_dirty)
     }
 
-    /// The runs include the clean part of the log: its records may be superseded now.
+    /// Groups the segments into runs. The runs include the clean part of the log, because newer records may have superseded records
+    /// there.
     fn runs(&self, log: &PartitionLog) -> VecDeque<Vec<Offset>> {
         let sized = |segment: &crate::log::segment::Segment| Sized {
             base: segment.base(),
@@ -212,7 +214,7 @@ impl Cleaning {
 
     fn finish(&self, log: &mut PartitionLog, cx: &mut Context<'_>) -> Progress {
         let end = self.end();
-        assert!(end <= log.end_offset(), "cleaned segments are in the log");
+        assert!(end <= log.end_offset(), "cleaned segments must be within the log");
         log.first_dirty = Some(end);
         let (bytes_before, bytes_after) = (self.bytes_before, self.bytes_after);
         cx.emit(LogFact::CleaningFinished { partition: self.plan.partition, end, bytes_before, bytes_after });
@@ -221,7 +223,7 @@ impl Cleaning {
 }
 
 impl PartitionLog {
-    /// The last offset of each producer's last batch.
+    /// Returns the last offset of each producer's last batch.
     fn last_of_producers(&self) -> SortedMap<ProducerId, Offset> {
         self.segments().flat_map(|segment| segment.produced().iter().map(|batch| (batch.id, batch.last))).collect()
     }

@@ -1,11 +1,12 @@
-//! The newest offset of each key, as far as the map has room.
+//! The cleaner's offset map, which stores the latest offset of each key, up to a maximum number of keys.
 //!
-//! Invariant: for every key with a record in the dirty part up to `latest`, it has the newest offset of these records.
+//! Invariant: for every key that appears between the first dirty offset and `latest`, the map holds the key's latest offset in that
+//! range.
 //!
-//! Source: `OffsetMap`, `SkimpyOffsetMap`. Called by: [`super::job`], which fills it; `run`, which asks it.
+//! Source: `OffsetMap`, `SkimpyOffsetMap`.
 //!
-//! Kafka differs: it stores a 16-byte hash of each key in a table of fixed size, and treats equal hashes as equal keys. Here the
-//! keys themselves are stored, and only their number is limited to what that table would hold.
+//! Kafka differs: Kafka stores a 16-byte hash of each key in a fixed-size table and treats keys with equal hashes as equal. This
+//! map stores the keys themselves and only limits their number to the capacity of Kafka's table.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -13,7 +14,7 @@ use bytes::Bytes;
 
 use tribunal_model::ids::Offset;
 
-/// The map of one cleaning.
+/// The offset map for one cleaning.
 #[derive(Clone, Debug)]
 pub(super) struct OffsetMap {
     newest: SortedMap<Bytes, Offset>,
@@ -22,38 +23,38 @@ pub(super) struct OffsetMap {
 }
 
 impl OffsetMap {
-    /// An empty map for at most `most_keys` keys, but at least one.
+    /// Creates an empty map that can hold `most_keys` keys. The capacity is always at least one.
     pub(super) fn new(most_keys: u64) -> Self {
         Self { newest: SortedMap::new(), most_keys: most_keys.max(1), latest: None }
     }
 
-    /// The number of keys that still fit.
+    /// Returns the number of additional keys that the map can hold.
     pub(super) fn remaining(&self) -> u64 {
         self.most_keys.saturating_sub(self.newest.len() as u64)
     }
 
-    /// Adds a newer record. Returns false if the map is full, even if it has the key already.
+    /// Stores `offset` as the latest offset of `key`. Returns `false` if the map is full, even if it already contains the key.
     pub(super) fn put(&mut self, key: Bytes, offset: Offset) -> bool {
         if self.remaining() == 0 {
             return false;
         }
-        assert!(self.latest.is_none_or(|latest| latest < offset), "records are read in order");
+        assert!(self.latest.is_none_or(|latest| latest < offset), "records must be added in offset order");
         self.newest.insert(key, offset);
         self.latest = Some(offset);
         true
     }
 
-    /// Sets the offset up to which all records were added.
+    /// Marks all records up to and including `offset` as mapped.
     pub(super) fn advance(&mut self, offset: Offset) {
         self.latest = self.latest.max(Some(offset));
     }
 
-    /// The offset (inclusive) up to which all records were added; `None` before the first.
+    /// Returns the offset of the last mapped record, or `None` if nothing has been mapped yet.
     pub(super) fn latest(&self) -> Option<Offset> {
         self.latest
     }
 
-    /// The newest offset of a key.
+    /// Returns the latest offset of `key`.
     pub(super) fn newest(&self, key: &[u8]) -> Option<Offset> {
         self.newest.get(key).copied()
     }

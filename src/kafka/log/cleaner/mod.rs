@@ -1,34 +1,44 @@
-//! Log compaction: keeps the newest record of each key. Offsets never change.
+//! Log compaction, which retains the latest record for each key and removes the older records.
+//!
+//! A compacted log has a clean part, which has already been compacted, followed by a dirty part. When enough of the log is dirty,
+//! the cleaner reads the dirty part and builds a map from each key to its latest offset. The cleaner then copies the segments,
+//! omits every record that a later record has superseded, and swaps the copies into the log. Compaction never changes a record's
+//! offset, so it leaves gaps between offsets.
 //!
 //! ```text
-//!   clean (below first_dirty)   │ dirty, cleanable       │ not yet: young, uncommitted │ active segment
-//!   one record of each key      │ read into the map      │                             │ never touched
+//!   clean (below first_dirty)   │ dirty, cleanable       │ too recent or uncommitted   │ active segment
+//!   one record per key          │ read into the map      │ cleaned later               │ never cleaned
 //! ```
+//!
+//! A record with a null value is a tombstone, which deletes its key. The cleaner retains a tombstone for `delete.retention.ms`
+//! after first cleaning it, so that consumers have time to see the deletion. The end of that period is called the delete horizon.
+//!
+//! Each broker cleans its replicas independently, one step at a time (`broker/cleaner`). If a crash interrupts a swap, log recovery
+//! completes the swap.
+//!
+//! Invariant: a consumer that reads from any offset to the end of the log sees the same latest value for each key as it would have
+//! seen before compaction. There are no gaps between segments, because the cleaner retains at least the header of each segment's
+//! last batch.
+//!
+//! Source: Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (delete
+//! horizon).
+//!
+//! Kafka differs: Kafka also cleans one run of segments at a time, but on a thread that runs concurrently with other work. Kafka
+//! retains the header of only the last batch of a whole cleaning, so a segment that has lost its tail looks like a cleaned segment.
+//!
+//! Not modeled: multiple cleaner threads, throttling and producer expiration.
 //!
 //! | file | content |
 //! |---|---|
-//! | `candidate` | whether a log should be cleaned, and which part |
-//! | `map` | the newest offset of each key in the dirty part |
-//! | `group` | which segments are cleaned into one |
-//! | [`job`] | one cleaning in steps: first the map, then one run of segments per step |
-//! | `run` | which records and batches are kept |
-//! | `swap` | replacing the old segments by the new one, so that a crash leaves one or the other |
+//! | `candidate` | choosing whether to clean a log, and which range |
+//! | `map` | the latest offset of each key in the dirty part |
+//! | `group` | grouping segments into runs that are merged |
+//! | [`job`] | the steps of a cleaning: building the map, then cleaning one run of segments per step |
+//! | `run` | choosing the records and batches to retain |
+//! | `swap` | recovering from a crash during a segment swap |
 //!
-//! Invariant: a consumer that reads from any offset to the end sees the same latest value of each key as before. Segments still
-//! follow each other without a gap, because the last batch of each is kept, if only as a header.
-//!
-//! Source: Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; KIP-58 (min lag), KIP-354 (max lag), KIP-534 (delete horizon).
-//!
-//! Called by: `broker/cleaner`, step by step, on each replica by itself; recovery, which completes the swaps that a crash
-//! interrupted.
-//!
-//! Kafka differs: a run is one step of a thread there, too, while other threads work; and only the last batch of a whole cleaning
-//! is kept as a header, so that a lost end of a segment looks like a cleaned one.
-//!
-//! Not modelled: several cleaner threads, throttling; a producer never expires.
-//!
-//! Tests: situations in `tests/machines/golden/cleaner`, `tests/machines/log_keeping.rs`; laws in
-//! `tests/machines/properties/cleaner.rs`; against Apache Kafka in `tests/machines/cleaning_vectors.rs`.
+//! Tests: golden scripts in `tests/machines/golden/cleaner`, `tests/machines/log_keeping.rs`; property tests in
+//! `tests/machines/properties/cleaner.rs`; comparisons with Apache Kafka in `tests/machines/cleaning_vectors.rs`.
 
 mod candidate;
 mod group;
@@ -45,22 +55,22 @@ pub use run::{WhyDropped, why_dropped};
 
 pub(super) use swap::finish_swaps;
 
-/// The configuration of a broker's cleaner.
+/// The configuration of a broker's log cleaner.
 #[derive(Clone, Copy, Debug)]
 pub struct CleanerRules {
-    /// How many keys its map can hold: `log.cleaner.dedupe.buffer.size` times `log.cleaner.io.buffer.load.factor`, at 24 bytes
-    /// per key.
+    /// The number of keys that the offset map can hold: `log.cleaner.dedupe.buffer.size` times `log.cleaner.io.buffer.load.factor`,
+    /// divided by 24 bytes per key.
     pub map_keys: u64,
-    /// The size of its write buffer (`log.cleaner.io.buffer.size`).
+    /// The size of the cleaner's write buffer in bytes (`log.cleaner.io.buffer.size`).
     pub buffer_bytes: u64,
-    /// Variant `cleaner-partial-map`.
+    /// The `cleaner-partial-map` variant.
     pub partial_map: Switch,
-    /// Variant `cleaner-keeps-horizons`.
+    /// The `cleaner-keeps-horizons` variant.
     pub keeps_horizons: Switch,
-    /// Variant `cleaner-keeps-epochs`.
+    /// The `cleaner-keeps-epochs` variant.
     pub keeps_epochs: Switch,
-    /// Variant `tombstone-clock`.
+    /// The `tombstone-clock` variant.
     pub tombstone_clock: TombstoneClock,
-    /// Which records it drops: [`why_dropped`], except in an experiment.
+    /// The function that decides which records to remove. This is [`why_dropped`] unless an experiment replaces it.
     pub why_dropped: WhyDropped,
 }

@@ -1,22 +1,24 @@
-//! Cleans a run of segments into one new segment.
+//! Cleans a run of adjacent segments and merges them into one new segment.
 //!
-//! A record is dropped if the map has a newer one of its key; a tombstone after its delete horizon; a record without a key
-//! always. Records after the last offset in the map are kept. An empty batch is kept as a header if it is the last of its
-//! producer, of what can be cleaned now, or of the run; with `cleaner-keeps-epochs` also if it is the first of a leader epoch. The
-//! marker of a transaction is kept until no batch of it is left, and `delete.retention.ms` longer.
+//! The cleaner removes a record if the offset map has a later offset for its key, if it is a tombstone past its delete horizon, or
+//! if it has no key. Records beyond the last mapped offset are always retained.
 //!
-//! Invariant: the new segment starts and ends at the same offsets as the run. An event is emitted only when the result survives a
-//! crash, and the old segments are deleted only after that.
+//! When all records of a batch are removed, the cleaner retains the batch header if the batch is the last batch of its producer, of
+//! the cleanable range or of the run. With `cleaner-keeps-epochs`, the cleaner also retains the header of the first batch of each
+//! leader epoch. A transaction marker is retained until no batch of its transaction remains, and then for another
+//! `delete.retention.ms`.
+//!
+//! Invariant: the new segment starts and ends at the same offsets as the run. The event is emitted only once the new segment would
+//! survive a crash, and the old segments are deleted only after that.
 //!
 //! Source: `Cleaner.cleanSegments`, `cleanInto`, `shouldRetainRecord`, `checkBatchRetention`, `CleanedTransactionMetadata`.
 //!
-//! Called by: [`super::job`].
+//! Kafka differs: Kafka reads the clock once per cleaning, whereas this cleaner reads it once per run. Kafka also cleans batches
+//! that have an invalid checksum. Kafka does not retain a header at the end of a run, so one of its segments may end before the
+//! next segment starts. In this implementation, the last batch of a segment always marks the segment's end.
 //!
-//! Kafka differs: it reads the clock once per cleaning; here once per run. It also cleans batches with a wrong checksum. And it
-//! keeps no header at the end of a run: there a segment may end before the next one starts; here its last batch says where it
-//! ends.
-//!
-//! Not modelled: the expiry of producers after `producer.id.expiration.ms`, whose last batches could then be dropped.
+//! Not modeled: producer expiration after `producer.id.expiration.ms`, which would allow the cleaner to remove a producer's last
+//! batch.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -39,40 +41,41 @@ use tribunal_model::record::clean::{BatchRule, SeenRecord, clean, keep_until};
 use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::time::Timestamp;
 
-/// The inputs for cleaning a run.
+/// The inputs for cleaning a run of segments.
 pub(super) struct CleaningInput<'a> {
-    /// The newest offsets.
+    /// The latest offset of each key.
     pub(super) map: &'a OffsetMap,
     /// The last offset of each producer's last batch.
     pub(super) producers: &'a SortedMap<ProducerId, Offset>,
-    /// The producers with a batch after their last marker, in the part of the log that was cleaned before.
+    /// The producers that have a batch after their last transaction marker, in the part of the log cleaned so far.
     pub(super) in_transaction: &'a mut SortedSet<ProducerId>,
     pub(super) rules: &'a CleanerRules,
-    /// The end (exclusive) of what can be cleaned now.
+    /// The end offset (exclusive) of the cleanable range.
     pub(super) end: Offset,
-    /// With `tombstone-clock = segment-mtime`: tombstones are kept in segments that were modified after this time.
+    /// With `tombstone-clock = segment-mtime`, the cleaner retains tombstones in segments that were modified after this time.
     pub(super) mtime_horizon: Timestamp,
 }
 
-/// The new segment while it is written.
+/// The output segment that the cleaner is writing.
 struct NewSegment {
     segment: Segment,
-    /// Batches that are in the index but not written yet.
+    /// The batches that have been indexed but not yet written to the file.
     unwritten: BytesMut,
     facts: CleanedFacts,
 }
 
-/// A batch whose checksum fits.
+/// A batch whose checksum has been verified.
 pub(super) struct VerifiedBatch {
     pub(super) header: BatchHeader,
     pub(super) bytes: Bytes,
 }
 
 impl PartitionLog {
-    /// Cleans the segments with these base offsets, as far as they still exist, into one. Returns their sizes before and after.
+    /// Cleans the segments with the given base offsets and merges them into one segment, skipping any that no longer exist. Returns
+    /// the total size in bytes before and after cleaning.
     ///
-    /// Errors: [`StorageError::Corrupt`], [`StorageError::Truncated`] for a batch that cannot be read: then nothing has changed. As the disk's
-    /// calls: then the log is fenced.
+    /// If a batch cannot be read, returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] and leaves the log unchanged. If
+    /// a disk operation fails, fences the log and returns the error.
     ///
     /// Tests: `tests/machines/golden/cleaner/the_newest_value_of_each_key_stays.script`,
     /// `tests/machines/golden/cleaner/a_tombstone_stays_until_its_delete_horizon.script`.
@@ -85,22 +88,23 @@ impl PartitionLog {
         let Some(positions) = self.positions_of(bases) else { return Ok((0, 0)) };
         let run: Vec<Arc<Segment>> = self.closed.get(positions.clone()).unwrap_or_default().to_vec();
         let (Some(first), Some(last)) = (run.first(), run.last()) else { return Ok((0, 0)) };
-        // The new segment has old records: its file keeps the time of the last old one.
+        // The new segment contains old records, so its file inherits the modification time of the last old segment.
         let modified = last.modified(cx);
-        // A batch that cannot be read is no failure of the disk: the log stays in use, and is only not cleaned any more.
+        // An unreadable batch is not a disk failure. The log stays in use but is no longer cleaned.
         let new = match self.write_new(&run, first.base()..last.end(), input, cx) {
             Err(why @ (StorageError::Corrupt { .. } | StorageError::Truncated(_))) => return Err(why),
             other => self.fencing(other, cx)?,
         };
         let (before, after) = (new.facts.bytes_before, new.facts.bytes_after);
-        // A reader that is told of an aborted transaction skips the producer's records until its marker: without one, all that follow.
+        // When a fetch response lists an aborted transaction, the consumer skips that producer's records until it sees the marker.
+        // If the marker has been removed, the consumer would skip all of the producer's later records.
         Arc::make_mut(&mut self.producers).forget_markers(&new.facts.dropped.iter().map(|(offset, _)| *offset).collect::<Vec<_>>());
         let swapped = self.swap_in(positions, new, modified, cx);
         self.fencing(swapped, cx)?;
         Ok((before, after))
     }
 
-    /// The positions of these segments, which are neighbours. Retention may have deleted the first ones.
+    /// Returns the index range of the given adjacent segments. Retention may already have deleted the first few of them.
     fn positions_of(&self, bases: &[Offset]) -> Option<Range<usize>> {
         let find = |base: &Offset| self.closed.binary_search_by_key(base, |segment| segment.base()).ok();
         let first = bases.iter().find_map(find)?;
@@ -117,7 +121,7 @@ impl PartitionLog {
     ) -> Result<NewSegment, StorageError> {
         let Range { start: base, end } = offsets;
         let segment = Segment::cleaned(self.location.folder(), base, cx.wall());
-        segment.delete(cx)?; // what an earlier attempt left
+        segment.delete(cx)?; // Remove any files left by an earlier attempt.
         segment.create(cx)?;
         let facts = CleanedFacts {
             partition: self.partition(),
@@ -144,7 +148,7 @@ impl PartitionLog {
         new.write(cx)?;
         new.segment.note_closed();
         new.facts.bytes_after = u64::from(new.segment.size());
-        assert_eq!(new.segment.end(), end, "the last batch of a run stays, if only as a header");
+        assert_eq!(new.segment.end(), end, "the cleaner must retain at least the header of a run's last batch");
         Ok(new)
     }
 
@@ -162,18 +166,18 @@ impl PartitionLog {
             Some(keeps) => !keeps,
             None => header.delete_horizon().is_some_and(|horizon| now >= horizon),
         };
-        // A tombstone gets its horizon when it survives its first cleaning, so that consumers have `delete.retention.ms` to read
-        // it after the older records of its key are gone (KIP-534).
+        // A tombstone's delete horizon is set when the tombstone survives its first cleaning. Consumers then have
+        // `delete.retention.ms` to read the tombstone after the older records with its key are gone (KIP-534).
         let horizon = mtime_keeps.is_none().then(|| now.plus(self.config.delete_retention));
         let rule = if self.starts_epoch(header, input) { BatchRule::KeepEmptied } else { batch_rule(header, new.facts.end, input) };
-        // Without its horizon the cleaner takes the batch for one that was never cleaned, and gives it a new one.
+        // If the delete horizon is discarded, the cleaner treats the batch as never cleaned and assigns a new horizon.
         let old = if input.rules.keeps_horizons.is_on() { *header } else { header.without_delete_horizon() };
         let is_control = header.attributes.is_control();
         let has_batches = note_transaction(header, input);
         let is_empty_transaction = is_control && !has_batches;
         if is_empty_transaction && !is_due && header.count > 0 {
-            // It gets a horizon as a tombstone does, so that a reader who has seen records of the transaction has the time to read how it
-            // ended.
+            // The marker gets a delete horizon like a tombstone, so that a consumer that has read records of the transaction has
+            // time to read its outcome.
             new.facts.kept += old.count;
             let Some(horizon) = horizon.filter(|_| !old.attributes.has_delete_horizon()) else {
                 return self.keep(batch, new, input, cx);
@@ -213,14 +217,16 @@ impl PartitionLog {
         if new.unwritten.len() as u64 >= input.rules.buffer_bytes { new.write(cx) } else { Ok(()) }
     }
 
-    /// Whether the batch is kept because it is the first of a leader epoch. Without it, a replica that copies this log would take
-    /// the epoch's next batch for its start, and tell a returning replica that the epoch before reached that far. Then
-    /// uncommitted records would stay in the other's log.
+    /// Returns whether the batch must be retained because it is the first batch of a leader epoch.
+    ///
+    /// Without that batch, a follower that replicates this log would treat the epoch's next batch as the start of the epoch. As
+    /// leader, that follower would later report too high an end offset for the previous epoch, and a returning replica would keep
+    /// uncommitted records in its log.
     fn starts_epoch(&self, header: &BatchHeader, input: &CleaningInput<'_>) -> bool {
         input.rules.keeps_epochs.is_on() && self.epochs.begins_at(header.base_offset)
     }
 
-    /// Replaces the old segments by the new one.
+    /// Replaces the old segments with the new segment.
     fn swap_in(
         &mut self,
         positions: Range<usize>,
@@ -230,18 +236,19 @@ impl PartitionLog {
     ) -> Result<(), StorageError> {
         let NewSegment { mut segment, facts, .. } = new;
         segment.rebuild_indexes(cx)?;
-        // The new segment is complete on disk before its name says so: the next start would rely on it.
+        // Flush the new segment before renaming it, because recovery assumes that a `.swap` file is complete.
         segment.sync(true, cx)?;
-        // Retention goes by the file's time if no record has a timestamp, and a cleaning does not make records younger.
+        // Retention uses the file's modification time if no record has a timestamp, and cleaning must not make records appear
+        // newer.
         segment.set_modified(modified, cx)?;
-        // Marked before offsets are missing. Otherwise a start would take the gaps for lost batches.
+        // Mark the log as sparse before any offsets go missing. Otherwise recovery would mistake the gaps for lost batches.
         self.become_sparse(cx)?;
         segment.announce_swap(cx)?;
         self.location.sync_folder(cx)?;
-        cx.emit(LogFact::SegmentCleaned { cleaned: Arc::new(facts) }); // from here on a start completes it
+        cx.emit(LogFact::SegmentCleaned { cleaned: Arc::new(facts) }); // Recovery can now complete the swap.
         let at = positions.start;
         self.set_aside(positions, cx)?;
-        // The old names are gone before the new segment gets one of them.
+        // Make the removal of the old file names durable before the new segment takes one of those names.
         self.location.sync_folder(cx)?;
         segment.complete_swap(cx)?;
         self.location.sync_folder(cx)?;
@@ -259,7 +266,9 @@ impl NewSegment {
 }
 
 impl Segment {
-    /// Reads a batch, and verifies that it is the one that was written there. Errors: as [`Disk::read`]; [`StorageError::Corrupt`].
+    /// Reads a batch and verifies that it is the batch that was written at that position.
+    ///
+    /// Returns [`StorageError::Corrupt`] if verification fails, or another error if [`Disk::read`] fails.
     pub(super) fn read_verified(&self, stored: &StoredBatch, disk: &mut dyn Disk) -> Result<VerifiedBatch, StorageError> {
         let bytes = self.read(stored, disk)?;
         let header = verify(&bytes)?;
@@ -270,32 +279,34 @@ impl Segment {
     }
 }
 
-/// Notes a batch of a transaction. For a marker: whether there are batches of its transaction, if only as headers. After the next
-/// start an emptied one would begin a transaction that nothing ends.
+/// Tracks a transactional batch. For a marker, returns whether any batch of its transaction remains, even as an empty header.
+///
+/// If the marker were removed first, the empty batch would open a transaction after the next restart, and nothing would end that
+/// transaction.
 fn note_transaction(header: &BatchHeader, input: &mut CleaningInput<'_>) -> bool {
     let Some(producer) = header.producer_id.filter(|_| header.attributes.is_transactional()) else { return false };
     if header.attributes.is_control() { input.in_transaction.remove(&producer) } else { input.in_transaction.insert(producer) }
 }
 
-/// Whether a batch without records is kept as a header.
+/// Decides whether to retain the header of a batch whose records have all been removed.
 fn batch_rule(header: &BatchHeader, run_end: Offset, input: &CleaningInput<'_>) -> BatchRule {
     let last = header.last_offset();
-    // The last batch of a producer has its last sequence number, by which a leader recognises duplicates.
+    // A producer's last batch holds its last sequence number, which the leader needs to detect duplicates.
     let is_last_of_producer = header.producer_id.is_some_and(|producer| input.producers.get(&producer) == Some(&last));
-    // Without the last batch of a cleaning its end offset would be lost, and with it the offset of the next record if the log
-    // ends there.
+    // Without the last batch of the cleaned range, the range's end offset would be lost. If the log ends there, the offset of the
+    // next record would be lost too.
     let ends_something = last.next() == run_end || last.next() == input.end;
     if is_last_of_producer || ends_something { BatchRule::KeepEmptied } else { BatchRule::DropEmptied }
 }
 
-/// The type of [`why_dropped`].
+/// The signature of [`why_dropped`].
 pub type WhyDropped =
     fn(record: &SeenRecord<'_>, newest: Option<Offset>, mapped: Option<Offset>, is_due: bool) -> Option<CleaningReason>;
 
-/// The reason for which a record is dropped; `None` if it is kept.
+/// Returns the reason to remove `record`, or `None` if the cleaner must retain it.
 ///
-/// `newest` is the newest offset of its key, as far as the cleaner has read the log: up to `mapped`, inclusive. `is_due`: whether
-/// tombstones of its batch have been kept for `delete.retention.ms`.
+/// The cleaner has read the log up to and including the offset `mapped`. `newest` is the latest offset of the record's key within
+/// that range. `is_due` is true if the tombstones in the record's batch have already been retained for `delete.retention.ms`.
 #[must_use]
 pub fn why_dropped(
     record: &SeenRecord<'_>,
@@ -304,7 +315,7 @@ pub fn why_dropped(
     is_due: bool,
 ) -> Option<CleaningReason> {
     if mapped.is_none_or(|mapped| record.offset > mapped) {
-        return None; // nothing is known of what follows it
+        return None; // The cleaner has not read this far, so it cannot tell whether the record is superseded.
     }
     if record.key.is_none() {
         return Some(CleaningReason::Keyless);

@@ -1,24 +1,26 @@
-//! Completes or undoes a swap of segments that a crash interrupted.
+//! Completes or rolls back a segment swap that was interrupted by a crash.
+//!
+//! The cleaner writes a new segment as `*.cleaned`, flushes it and renames it to `*.swap`. The cleaner then removes the old
+//! segments and gives the new segment its final name. At startup, before any segment is read, the file names show how far a swap
+//! had progressed:
 //!
 //! ```text
-//!   *.cleaned                    being written: deleted
-//!   *.swap     + old segments    the swap is completed, and the old segments are deleted
-//!   *.swap                       the same: only the final renaming is missing
-//!   *.deleted                    a removed segment: deleted
+//!   *.cleaned                    still being written: delete it
+//!   *.swap     + old segments    delete the old segments and complete the swap
+//!   *.swap                       complete the swap with the final rename
+//!   *.deleted                    already removed from the log: delete it
 //! ```
 //!
-//! A new segment is flushed before it gets the name `*.swap`. If it is damaged all the same (by a disk that does not keep its
-//! promises) while the old segment of its name still exists, the swap is undone.
+//! A `*.swap` segment can still be corrupt if the disk does not honor flushes. In that case, recovery rolls back the swap, provided
+//! that the old segment with the same base offset still exists.
 //!
-//! Kafka differs: it truncates such a segment at the first damaged batch and uses the rest, which loses records that the old
-//! segments still have. It undoes another case: a segment that was split into several of which not all have the name `*.swap` yet
-//! (KAFKA-6264). A cleaning here creates one segment at a time.
+//! Kafka differs: Kafka truncates a corrupt `*.swap` segment at the first invalid batch and uses the remainder, which loses records
+//! that the old segments still contain. Kafka does roll back a segment split if only some of the resulting segments have been
+//! renamed to `*.swap` (KAFKA-6264). That case cannot occur in this cleaner, which creates one segment at a time.
 //!
-//! Invariant: afterwards every offset of the log is in one segment, and a second start finds nothing to do.
+//! Invariant: after recovery, every offset of the log is in exactly one segment, and a second restart finds nothing to repair.
 //!
 //! Source: `LogLoader.removeTempFilesAndCollectSwapFiles`, `LogLoader.load`.
-//!
-//! Called by: `log/scan`, before anything is read.
 
 use crate::log::location::LogLocation;
 use crate::log::segment::{Segment, complete_swap};
@@ -29,7 +31,8 @@ use tribunal_model::files::{FileName, Part};
 use tribunal_model::ids::Offset;
 use tribunal_model::record::{batches_of, verify};
 
-/// Completes or undoes interrupted swaps, and deletes unfinished and removed segments. Errors: as the disk's calls.
+/// Completes or rolls back interrupted swaps, and deletes unfinished and removed segments. Returns an error if a disk operation
+/// fails.
 pub(in crate::log) fn finish_swaps(location: LogLocation, cx: &mut Context<'_>) -> Result<(), StorageError> {
     let names = cx.list(location.folder());
     let swaps: Vec<Offset> =
@@ -52,7 +55,7 @@ fn finish(location: LogLocation, base: Offset, names: &[FileName], cx: &mut Cont
     let are_old_there = names.contains(&FileName::Segment(base));
     let was_completed = end.is_some() || !are_old_there;
     if was_completed {
-        // The old segments cover the same range of offsets.
+        // The old segments cover the same offset range as the new segment.
         let is_old = |old: &Offset| *old >= base && end.is_none_or(|end| *old == base || *old < end);
         let old = names.iter().filter_map(|name| name.segment_base()).filter(|old| end.is_some() && is_old(old));
         for old in old {
@@ -61,7 +64,7 @@ fn finish(location: LogLocation, base: Offset, names: &[FileName], cx: &mut Cont
         location.sync_folder(cx)?;
         complete_swap(folder, base, cx)?;
     } else {
-        // The log file first: without it the next start deletes the rest.
+        // Delete the log file first. If a crash follows, the next recovery deletes the orphaned index files.
         for part in Part::ALL.into_iter().rev() {
             cx.delete(location.file(FileName::Swap(part, base)))?;
         }
@@ -70,7 +73,7 @@ fn finish(location: LogLocation, base: Offset, names: &[FileName], cx: &mut Cont
     Ok(())
 }
 
-/// The end of a new segment; `None` if it is damaged.
+/// Returns the end offset of a `.swap` segment, or `None` if the segment is corrupt.
 fn end_of(location: LogLocation, base: Offset, cx: &mut Context<'_>) -> Result<Option<Offset>, StorageError> {
     let file = location.file(FileName::Swap(Part::Batches, base));
     let length = cx.len(file).unwrap_or(0);
@@ -78,7 +81,7 @@ fn end_of(location: LogLocation, base: Offset, cx: &mut Context<'_>) -> Result<O
     let mut end = base;
     for batch in batches_of(bytes) {
         let Ok(header) = batch.and_then(|batch| verify(&batch)) else { return Ok(None) };
-        // Batches that overlap were not written by a cleaner.
+        // The cleaner never writes overlapping batches, so an overlap indicates corruption.
         if header.base_offset < end {
             return Ok(None);
         }

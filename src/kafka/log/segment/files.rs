@@ -1,4 +1,4 @@
-//! The files of a segment: their names in each phase of a swap, and rebuilding its indexes.
+//! Manages a segment's files, which includes renaming them in each phase of a swap and rebuilding the indexes.
 
 use bytes::Bytes;
 
@@ -10,15 +10,15 @@ use tribunal_model::ids::Offset;
 use tribunal_model::time::Timestamp;
 
 impl Segment {
-    /// Deletes its files. Errors: as [`Disk::delete`].
+    /// Deletes the segment's files. Returns an error if [`Disk::delete`] fails.
     pub(in crate::log) fn delete(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.delete(self.offset_index_file())?;
         disk.delete(self.time_index_file())?;
         disk.delete(self.file())
     }
 
-    /// Renames its files to those of a removed segment, the log file first: the segment is complete until then. Errors: as
-    /// [`Disk::rename`].
+    /// Renames the segment's files to mark them as deleted. The log file is renamed first, so a segment that is still live never
+    /// lacks its indexes. Returns an error if [`Disk::rename`] fails.
     pub(in crate::log) fn set_aside(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         for part in Part::ALL.into_iter().rev() {
             rename_if_there(self.folder, part.of(self.base), FileName::Removed(part, self.base), disk)?;
@@ -26,40 +26,41 @@ impl Segment {
         Ok(())
     }
 
-    /// Renames the files of a cleaned segment so that the next start would complete its swap. Errors: as [`Disk::rename`].
+    /// Renames the files of a cleaned segment to `*.swap`, so that recovery would complete the swap after a crash. Returns an error
+    /// if [`Disk::rename`] fails.
     pub(in crate::log) fn announce_swap(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
-        assert_eq!(self.file_names, FileNames::Cleaned, "only a cleaned segment is swapped in");
+        assert_eq!(self.file_names, FileNames::Cleaned, "only a cleaned segment can be swapped in");
         for part in Part::ALL {
             rename_if_there(self.folder, FileName::Cleaned(part, self.base), FileName::Swap(part, self.base), disk)?;
         }
         Ok(())
     }
 
-    /// Gives the files of an announced swap their names for good. Errors: as [`Disk::rename`].
+    /// Renames the segment's `*.swap` files to their final names. Returns an error if [`Disk::rename`] fails.
     pub(in crate::log) fn complete_swap(&mut self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         complete_swap(self.folder, self.base, disk)?;
         self.file_names = FileNames::Live;
         Ok(())
     }
 
-    /// Sets the modification time of its log file. Errors: as [`Disk::set_modified`].
+    /// Sets the modification time of the log file. Returns an error if [`Disk::set_modified`] fails.
     pub(in crate::log) fn set_modified(&self, to: Timestamp, disk: &mut dyn Disk) -> Result<(), StorageError> {
         disk.set_modified(self.file(), to)
     }
 
-    /// Whether an index file does not match its batches. Errors: as [`Disk::read`].
+    /// Returns whether either index file is inconsistent with the segment's batches. Returns an error if [`Disk::read`] fails.
     pub(in crate::log) fn has_stale_index(&self, disk: &mut dyn Disk) -> Result<bool, StorageError> {
         Ok(is_stale(self.offset_index_file(), &self.offset_index.bytes(self.base), disk)?
             || is_stale(self.time_index_file(), &self.time_index.bytes(self.base), disk)?)
     }
 
-    /// Rebuilds its index files. Errors: as [`Disk`]'s calls.
+    /// Rebuilds the index files. Returns an error if a [`Disk`] operation fails.
     pub(in crate::log) fn rebuild_indexes(&self, disk: &mut dyn Disk) -> Result<(), StorageError> {
         rebuild(self.offset_index_file(), self.offset_index.bytes(self.base), disk)?;
         rebuild(self.time_index_file(), self.time_index.bytes(self.base), disk)
     }
 
-    /// The log file.
+    /// Returns the path of the log file.
     pub(in crate::log) fn file(&self) -> FilePath {
         self.part(Part::Batches)
     }
@@ -81,7 +82,7 @@ impl Segment {
     }
 }
 
-/// Renames the files of a swapped segment to their final names, the log file last. Errors: as [`Disk::rename`].
+/// Renames a segment's `*.swap` files to their final names, ending with the log file. Returns an error if [`Disk::rename`] fails.
 pub(in crate::log) fn complete_swap(folder: Folder, base: Offset, disk: &mut dyn Disk) -> Result<(), StorageError> {
     for part in Part::ALL {
         rename_if_there(folder, FileName::Swap(part, base), part.of(base), disk)?;
