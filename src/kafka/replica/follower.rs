@@ -1,10 +1,14 @@
-//! A follower: appends fetched batches, learns the high watermark one fetch later, and truncates what the leader does not have.
+//! The follower side of replication.
 //!
-//! Invariant: its high watermark never exceeds its log end offset. It changes its log only for a fetch of its present leader
-//! epoch.
+//! A follower appends the batches that it fetches from the leader. The follower learns the high watermark from fetch responses, so
+//! its high watermark trails the leader's by one fetch. If the follower has records that the leader does not have, the follower
+//! truncates its log to the point where the two logs diverge.
 //!
-//! Source: KIP-101, KIP-279, KIP-595 (truncation by the Fetch response); Kafka's `ReplicaFetcherThread` and
-//! `AbstractFetcherThread.getOffsetTruncationState`. Called by: `broker/replicator`.
+//! Invariant: a follower's high watermark never exceeds its log end offset. A follower changes its log only in response to a fetch
+//! from its current leader epoch.
+//!
+//! Source: KIP-101, KIP-279, KIP-595 (truncation based on the Fetch response); Kafka's `ReplicaFetcherThread` and
+//! `AbstractFetcherThread.getOffsetTruncationState`.
 
 use bytes::Bytes;
 
@@ -21,13 +25,14 @@ use tribunal_model::record::BatchHeader;
 /// The state of a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Follower {
-    /// The leader; `None` while there is none.
+    /// The current leader, or `None` if the partition has no leader.
     pub leader: Option<BrokerId>,
-    /// The last leader that it followed. Without a leader it is kept, to notice whether the next one is another.
+    /// The last leader that this replica followed. The value is kept while the partition has no leader, in order to detect whether
+    /// the next leader is a different broker.
     pub(super) followed: Option<BrokerId>,
 }
 
-/// The leader's offsets, which come with every fetch response.
+/// The leader's offsets, which are included in every fetch response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderOffsets {
     pub high_watermark: Offset,
@@ -35,11 +40,11 @@ pub struct LeaderOffsets {
 }
 
 impl Partition {
-    /// Appends fetched batches, and applies the leader's high watermark and log start offset. Returns the event of the high
-    /// watermark, if it moved.
+    /// Appends fetched batches and applies the leader's high watermark and log start offset. Returns the high watermark event if
+    /// the high watermark changed.
     ///
-    /// Errors: NOT_LEADER_OR_FOLLOWER if this is no follower; CORRUPT_MESSAGE for a batch with a later epoch than the leader's
-    /// (the epoch is not covered by the CRC, KAFKA-18723); the errors of the log.
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not a follower. Returns CORRUPT_MESSAGE if a batch has a later epoch than
+    /// the leader, which can happen because the CRC does not cover the epoch (KAFKA-18723). Errors from the log are passed through.
     pub fn append_fetched(
         &mut self,
         batches: &[Bytes],
@@ -47,8 +52,8 @@ impl Partition {
         cx: &mut Context<'_>,
     ) -> Result<Option<Step>, ErrorCode> {
         let from = self.followed_leader().ok_or(ErrorCode::NotLeaderOrFollower)?;
-        // Kafka differs: it appends the batches before the first one with a later epoch, and skips the rest (KAFKA-18723). Here the
-        // next fetch repeats them all.
+        // Kafka differs: Kafka appends the batches up to the first batch with a later epoch and skips the rest (KAFKA-18723). This
+        // follower rejects all of the batches and fetches them again.
         if batches.iter().any(|batch| self.is_of_a_later_epoch(batch)) {
             return Err(ErrorCode::CorruptMessage);
         }
@@ -58,14 +63,17 @@ impl Partition {
         if !batches.is_empty() {
             self.log.append_as_follower(batches, from, cx).map_err(|code| self.refuse(code, cx))?;
         }
-        // In this order: the high watermark is limited to the log end offset, and the log start offset to the high watermark.
+        // The order matters, because the high watermark is capped by the log end offset, and the log start offset is capped by the
+        // high watermark.
         let moved = self.learn_high_watermark(leader.high_watermark, cx);
         self.advance_log_start(leader.log_start.min(self.high_watermark), cx)?;
         Ok(moved)
     }
 
-    /// The base offset of a batch in the middle of which this empty log starts. DeleteRecords can move the leader's log start offset
-    /// into a batch; a follower that restarts there is sent the whole batch, and has to start at its first record
+    /// Returns the base offset of `batch` if this log is empty and starts in the middle of that batch.
+    ///
+    /// DeleteRecords can move the leader's log start offset into the middle of a batch. A follower that resets its log to that
+    /// offset receives the whole batch, so its log must start at the batch's first record
     /// (`Partition.appendRecordsToFollowerOrFutureReplica`).
     fn base_around_empty_log(&self, batch: &Bytes) -> Option<Offset> {
         let header = BatchHeader::parse(batch).ok()?;
@@ -73,39 +81,41 @@ impl Partition {
         (start == end && header.base_offset < end && header.last_offset() >= end).then_some(header.base_offset)
     }
 
-    /// Whether the batch has a leader epoch that, as far as this replica knows, has not begun. A replica that does not compare
-    /// epochs (`epoch-fencing = off`) may follow a leader of a later epoch.
+    /// Returns whether the batch has a later leader epoch than the latest epoch that this replica knows. With
+    /// `epoch-fencing = off`, always returns `false`, because the replica may then be following the leader of a later epoch.
     fn is_of_a_later_epoch(&self, batch: &Bytes) -> bool {
         let epoch = BatchHeader::parse(batch).ok().and_then(|header| header.leader_epoch);
         self.setup.variants.epoch_fencing == EpochFencing::Kip320 && epoch > self.epoch
     }
 
-    /// Adopts the leader's high watermark, limited to the own log end offset. It may decrease: that of a new leader lags.
+    /// Adopts the leader's high watermark, capped at the local log end offset. The value may decrease, because a new leader's high
+    /// watermark can lag behind that of the previous leader.
     fn learn_high_watermark(&mut self, leaders: Offset, cx: &mut Context<'_>) -> Option<Step> {
-        assert!(!self.is_leader(), "a leader does not follow");
+        assert!(!self.is_leader(), "a leader must not adopt another replica's high watermark");
         self.set_learned(leaders.min(self.log.end_offset()).max(self.log.start_offset()), cx)
     }
 
     // Tests: `tests/machines/golden/replica/truncation_by_diverging_epoch.script`,
     // `tests/machines/golden/replica/truncation_steps_back_epoch_by_epoch.script`.
     // ANCHOR: truncate-to-divergence
-    /// Truncates the log to where it diverges from the leader's.
+    /// Truncates the log to the offset at which it diverges from the leader's log.
     ///
-    /// The leader has answered: "the largest epoch that I share with the one you sent ends here in my log". If this replica has
-    /// that epoch, the logs agree up to the lower of both end offsets. If not, it truncates to the end of its own largest epoch
-    /// below, and the next fetch repeats the question (KIP-279).
+    /// The leader has responded with its largest epoch that does not exceed the follower's last epoch, and with that epoch's end
+    /// offset. If this replica has the same epoch, the logs agree up to the lower of the two end offsets. Otherwise, the replica
+    /// truncates to the end of its own next older epoch and repeats the check with the next fetch (KIP-279).
     ///
-    /// Returns whether it has that epoch: then nothing is left to ask.
+    /// Returns `true` if the divergence point has been found and no further check is needed.
     pub fn truncate_to_divergence(&mut self, leaders: DivergingEpoch, cx: &mut Context<'_>) -> bool {
-        assert!(matches!(self.role, Role::Follower(_)), "only a follower truncates to the leader's log");
+        assert!(matches!(self.role, Role::Follower(_)), "only a follower may truncate to match the leader");
         let end = self.log.end_offset();
         let (to, is_shared) = match self.end_offset_for_epoch(leaders.epoch) {
-            // Both have records of this epoch, and one leader wrote them: the shorter log is a prefix of the longer one.
+            // Both logs contain this epoch, and a single leader wrote its records, so the shorter range is a prefix of the longer
+            // range.
             Some((epoch, own_end)) if epoch == leaders.epoch => (own_end.min(leaders.end_offset), true),
-            // This log lacks the leader's epoch, and the leader lacks the later epochs of this log. These are deleted, and the next
-            // question is about the older epoch.
+            // This log lacks the leader's epoch, and the leader lacks this log's later epochs. Remove those later epochs and check
+            // the older epoch next.
             Some((_, own_end)) => (own_end, false),
-            // Every epoch of this log is larger. There is no older one to compare, and the leader's end offset decides.
+            // The log has no older epoch to compare, so use the leader's end offset.
             None => (leaders.end_offset, true),
         };
         self.truncate(to.min(end), TruncationReason::DivergingEpoch, cx);
@@ -113,21 +123,21 @@ impl Partition {
     }
     // ANCHOR_END: truncate-to-divergence
 
-    /// Truncates the log to the leader's log end offset, which it exceeds although the leader could not say where the logs
-    /// diverge.
+    /// Truncates the log to the leader's log end offset. This is the fallback when the follower is ahead of the leader and the
+    /// leader could not report a divergence point.
     pub fn truncate_to_leader_end(&mut self, leader_end: Offset, cx: &mut Context<'_>) {
-        assert!(matches!(self.role, Role::Follower(_)), "only a follower truncates to the leader's log");
+        assert!(matches!(self.role, Role::Follower(_)), "only a follower may truncate to match the leader");
         self.truncate(leader_end, TruncationReason::DivergingEpoch, cx);
     }
 
-    /// Deletes the whole log, and starts a new one at the leader's log start offset.
+    /// Deletes all records and resets the log to the leader's log start offset.
     ///
     /// Tests: `tests/machines/golden/replica-cluster/a_follower_behind_the_log_start_starts_again.script`.
     pub fn restart_at(&mut self, leader_start: Offset, cx: &mut Context<'_>) {
-        assert!(matches!(self.role, Role::Follower(_)), "only a follower truncates to the leader's log");
-        // The leader has deleted the records that would come next. A log with a gap would break the rule that a replica's log is a
-        // prefix of the leader's (`AbstractFetcherThread.fetchOffsetAndTruncate`).
-        assert!(leader_start > self.log.end_offset(), "a log that reaches the leader's start is kept");
+        assert!(matches!(self.role, Role::Follower(_)), "only a follower may truncate to match the leader");
+        // The leader has deleted the records that this follower needs next. A gap would violate the invariant that a follower's log
+        // is a prefix of the leader's log (`AbstractFetcherThread.fetchOffsetAndTruncate`).
+        assert!(leader_start > self.log.end_offset(), "a log must not be reset if it reaches the leader's log start offset");
         self.restart_log(leader_start, cx);
     }
 
@@ -140,24 +150,24 @@ impl Partition {
     }
 
     // ANCHOR: fetch-position
-    /// The fetch offset, and the epoch of the last record, by which the leader finds out whether the logs agree. Under the old
-    /// rule (`truncation = high-watermark`) the epoch is not sent.
+    /// Returns the fetch offset and the epoch of the last record, which the leader uses to check whether the logs agree. Older
+    /// truncation protocols, such as `truncation = high-watermark`, do not send the epoch.
     ///
-    /// Kafka differs: it sends the newest epoch of its cache, which may be one in which this replica led without appending; so it
-    /// has to remove that entry if it does not truncate.
+    /// Kafka differs: Kafka sends the latest epoch in its leader epoch cache, which may be an epoch in which this replica was the
+    /// leader but appended nothing. Kafka therefore has to remove that cache entry even when it truncates no records.
     #[must_use]
     pub fn fetch_position(&self) -> (Offset, Option<LeaderEpoch>) {
         let end = self.log.end_offset();
         match self.setup.alignment() {
-            // Without an epoch the leader cannot detect that the logs diverge: these rules rely on the truncation before the first
-            // fetch.
+            // Without an epoch, the leader cannot detect divergence, so these protocols rely on truncating before the first fetch.
             Alignment::OwnHighWatermark | Alignment::EndOfLastEpoch => (end, None),
             Alignment::FetchResponse => (end, self.epoch_of_last_record()),
         }
     }
     // ANCHOR_END: fetch-position
 
-    /// The epoch whose end offset it has to request from the leader before it may fetch; `None` if there is nothing to request.
+    /// Returns the epoch whose end offset the follower must request before it starts fetching, or `None` if no such request is
+    /// needed.
     #[must_use]
     pub fn epoch_to_ask_about(&self) -> Option<LeaderEpoch> {
         match self.setup.alignment() {
@@ -173,15 +183,15 @@ impl Partition {
     // Tests: `tests/machines/golden/replica/kip_279_names_the_shared_epoch.script`,
     // `tests/machines/golden/replica/kip_101_leaves_logs_diverged_after_two_elections.script`.
     // ANCHOR: truncate-to-end-of-epoch
-    /// Truncates the log by the leader's answer about the epoch of its last record. Returns whether it may fetch now; otherwise
-    /// it asks again about the epoch of what is then its last record.
+    /// Truncates the log based on the end offset that the leader reported for the follower's last epoch. Returns `true` if the
+    /// follower may start fetching. Otherwise, the follower must repeat the request for the epoch of its new last record.
     ///
-    /// Under KIP-101 the answer is the start of the leader's first larger epoch, and the log is truncated there, whatever the
-    /// epochs of its records before that. So the logs can diverge if the leader never had the epoch in question. If the leader
-    /// does not know the epoch at all, the follower truncates to its own high watermark.
+    /// Under KIP-101, the leader reports the start offset of its first larger epoch, and the follower truncates to that offset
+    /// without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had the requested
+    /// epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
     pub fn truncate_to_end_of_epoch(&mut self, answer: Option<DivergingEpoch>, cx: &mut Context<'_>) -> bool {
-        // Without a common epoch only the records below the high watermark are known to be on the leader, and that of a follower
-        // may lag: so this can delete committed records (KAFKA-7415).
+        // Without a common epoch, only the records below the high watermark are known to be on the leader. A follower's high
+        // watermark may lag, so this truncation can delete committed records (KAFKA-7415).
         let Some(leaders) = answer else {
             self.truncate(self.high_watermark, TruncationReason::HighWatermark, cx);
             return true;

@@ -1,19 +1,23 @@
-//! The in-sync replicas (ISR). The leader proposes a change, the controller decides; until its answer is known, the leader
-//! reckons with both states.
+//! Shrinks and expands the set of in-sync replicas (ISR).
+//!
+//! The leader proposes to add a follower that has caught up, and to remove a follower that has fallen behind. Only the controller
+//! can commit the change. Until the leader knows the outcome, it must allow for both the old and the new ISR, so the high watermark
+//! waits for their union, which is called the maximal ISR.
 //!
 //! ```text
 //!   committed {1,2}  ── propose {1,2,3} ──►  in flight: maximal {1,2,3}  ── accepted ──►  committed {1,2,3}
-//!   committed {1,2}  ── propose {1}     ──►  in flight: maximal {1,2}    ── refused  ──►  committed {1,2}
+//!   committed {1,2}  ── propose {1}     ──►  in flight: maximal {1,2}    ── rejected ──►  committed {1,2}
 //! ```
 //!
-//! A proposal without a definite answer stays in flight, and so does its maximal ISR: without it the high watermark could advance
-//! over records that an electable replica lacks. Only an error which means "the state is as you know it, and nothing was changed"
-//! withdraws the proposal; otherwise newer metadata ends it.
+//! A proposal and its maximal ISR stay in effect until the outcome is certain. Otherwise, the high watermark could advance past
+//! records that an electable replica does not have. The leader withdraws a proposal only after an error that guarantees that the
+//! controller's state is unchanged and matches the leader's state. After any other error, the proposal stays pending until a retry
+//! succeeds or newer metadata arrives.
 //!
-//! Invariant: at most one proposal is in flight; maximal = committed ∪ proposed.
+//! Invariant: at most one proposal is in flight, and the maximal ISR is the union of the committed ISR and the proposed ISR.
 //!
 //! Source: KIP-497, KIP-841, KIP-903, KAFKA-7128; Kafka's `PartitionState`, `maybeExpandIsr`, `maybeShrinkIsr`,
-//! `handleAlterPartitionError`. Called by: [`Partition::record_fetch`], `broker/alter_partition`.
+//! `handleAlterPartitionError`.
 
 use super::Membership;
 use super::leader::Leader;
@@ -29,26 +33,26 @@ use tribunal_model::time::Instant;
 /// A leader's view of the ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Isr {
-    /// The ISR that the controller committed, as far as this leader knows.
+    /// The latest ISR that this leader knows the controller has committed.
     pub committed: BrokerSet,
-    /// The proposed ISR, while its outcome is unknown.
+    /// The proposed ISR, if the outcome of a proposal is still unknown.
     pub proposed: Option<BrokerSet>,
 }
 
 impl Isr {
-    /// An ISR without a proposal.
+    /// Creates an ISR with no pending proposal.
     #[must_use]
     pub fn committed(committed: BrokerSet) -> Self {
         Self { committed, proposed: None }
     }
 
-    /// All replicas that are in the ISR or may be by now: the high watermark waits for them.
+    /// Returns the maximal ISR, which contains every replica that is in the ISR or that the controller may already have added.
     #[must_use]
     pub fn maximal(&self) -> BrokerSet {
         self.proposed.map_or(self.committed, |proposed| self.committed.union(proposed))
     }
 
-    /// The replicas that the high watermark waits for, by this rule.
+    /// Returns the replicas that the high watermark waits for under the given rule.
     pub(super) fn counted(&self, rule: HwIsr) -> BrokerSet {
         match rule {
             HwIsr::Committed => self.committed,
@@ -57,17 +61,17 @@ impl Isr {
     }
 }
 
-/// A proposed ISR, to be sent with AlterPartition.
+/// A proposed ISR change to send in an AlterPartition request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Proposal {
     pub partition: TopicPartition,
     pub leader_epoch: LeaderEpoch,
-    /// The partition epoch on which it is based.
+    /// The partition epoch that the proposal is based on.
     pub partition_epoch: PartitionEpoch,
     pub isr: BrokerSet,
-    /// The members with the broker epochs under which they fetched.
+    /// The proposed ISR members, each with the broker epoch from its latest fetch.
     pub members: Vec<IsrMember>,
-    /// The event that reports it.
+    /// The event that reported the proposal.
     pub event: Step,
 }
 
@@ -83,26 +87,27 @@ impl Proposal {
     }
 }
 
-/// The result of the controller's answer.
+/// The result of handling the controller's response to a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answered {
-    /// The event of the high watermark, if it advanced.
+    /// The high watermark event, if the high watermark advanced.
     pub high_watermark: Option<Step>,
-    /// The proposal has to be sent again.
+    /// Whether the proposal must be resent.
     pub retry: bool,
 }
 
 impl Partition {
-    /// Proposes to add a follower to the ISR if it has caught up and may join.
+    /// Proposes adding a follower to the ISR if the follower has caught up and is eligible.
     ///
-    /// It has to have reached the high watermark *and* the start of the leader epoch: the high watermark of a new leader lags,
-    /// and a follower that has only reached that could lack committed records (KAFKA-7128). The old rule (`isr-join-rule =
-    /// high-watermark`) requires only the first.
+    /// The follower must have reached both the high watermark *and* the start offset of the current leader epoch. A new leader's
+    /// high watermark can lag, so a follower that has only reached the high watermark could be missing committed records
+    /// (KAFKA-7128). The old rule (`isr-join-rule = high-watermark`) checks only the high watermark.
     ///
     /// Tests: `tests/machines/golden/replica/joining_the_isr_needs_the_epoch_start.script`.
     pub(super) fn propose_expansion(&mut self, broker: BrokerId, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
         let Role::Leader(leader) = &self.role else { return None };
-        // One proposal at a time: a second one would name the partition epoch that the first is about to replace (KIP-497).
+        // Allow only one proposal at a time, because a second proposal would use the partition epoch that the first is about to
+        // replace (KIP-497).
         if leader.isr.proposed.is_some() || leader.isr.committed.contains(broker) {
             return None;
         }
@@ -119,7 +124,7 @@ impl Partition {
         self.propose(proposed_isr, members, cx)
     }
 
-    /// Proposes to remove the followers that have not been caught up for `replica.lag.time.max.ms`.
+    /// Proposes removing the followers that have not caught up within `replica.lag.time.max.ms`.
     ///
     /// Tests: `tests/machines/golden/replica/an_isr_shrink_lets_the_high_watermark_advance.script`.
     pub fn propose_shrink(&mut self, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
@@ -127,8 +132,8 @@ impl Partition {
         if leader.isr.proposed.is_some() {
             return None;
         }
-        // By time, not by the number of missing records: under a burst of appends every follower is many records behind, and the
-        // ISR would shrink and expand all the time (KIP-16).
+        // Measure lag in time rather than in records. During a burst of appends, every follower is many records behind, and the ISR
+        // would constantly shrink and expand (KIP-16).
         let proposed_isr = self.caught_up_members(leader, cx.mono());
         if proposed_isr == leader.isr.committed {
             return None;
@@ -136,7 +141,7 @@ impl Partition {
         self.propose(proposed_isr, members, cx)
     }
 
-    /// Handles the controller's answer to a proposal. An answer to another one than that in flight is outdated, and ignored.
+    /// Handles the controller's response to a proposal. Ignores the response if the proposal is no longer in flight.
     pub fn handle_proposal_answer(
         &mut self,
         proposal: &Proposal,
@@ -153,7 +158,7 @@ impl Partition {
         }
     }
 
-    /// Whether this proposal is in flight.
+    /// Returns whether the leader is still waiting for the outcome of `proposal`.
     #[must_use]
     pub fn is_in_flight(&self, proposal: &Proposal) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
@@ -166,22 +171,22 @@ impl Partition {
         let (partition, partition_epoch, me) = (self.partition(), self.partition_epoch, self.setup.me);
         let leader_epoch = self.epoch?;
         let Role::Leader(leader) = &mut self.role else { return None };
-        assert!(isr.contains(me), "a leader never proposes an ISR without itself");
-        assert!(leader.isr.proposed.is_none(), "one proposal is in flight");
-        // Before KIP-903 a proposal had no broker epochs, so the controller could not find that one is stale.
+        assert!(isr.contains(me), "a proposed ISR must include the leader");
+        assert!(leader.isr.proposed.is_none(), "only one ISR proposal may be in flight");
+        // Before KIP-903, proposals carried no broker epochs, so the controller could not detect a member with a stale epoch.
         let names_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
         let epoch_of = |broker| if names_epochs { leader.fetched_epoch(broker, me, members) } else { None };
         let member_of = |broker| IsrMember { broker, broker_epoch: epoch_of(broker) };
         let proposed_members = isr.iter().map(member_of).collect();
-        // From here on both outcomes are possible, and the high watermark has to be safe for either (`Partition.prepareIsrExpand`,
-        // `prepareIsrShrink`).
+        // From now on, the controller may accept or reject the proposal, and the high watermark must be safe in both cases
+        // (`Partition.prepareIsrExpand`, `prepareIsrShrink`).
         leader.isr.proposed = Some(isr);
         let event = cx.emit(ReplicaFact::IsrProposed { partition, isr, maximal: leader.isr.maximal(), partition_epoch });
         Some(Proposal { partition, leader_epoch, partition_epoch, isr, members: proposed_members, event })
     }
 
     fn adopt_altered(&mut self, state: AlteredState, members: &Membership, cx: &mut Context<'_>) -> Answered {
-        // The metadata log may have brought a newer state before this answer arrived.
+        // The metadata log may have delivered a newer state before this response arrived.
         if self.epoch != Some(state.leader_epoch) || state.partition_epoch < self.partition_epoch {
             return Answered::default();
         }
@@ -189,15 +194,16 @@ impl Partition {
         leader.isr = Isr::committed(state.isr);
         self.partition_epoch = state.partition_epoch;
         self.emit_isr_adopted(cx);
-        // The ISR may have shrunk, and the high watermark may have waited only for the removed replica.
+        // If the ISR shrank, the removed replica may have been the only one holding back the high watermark.
         Answered { high_watermark: self.advance_high_watermark(members, cx), retry: false }
     }
 
     fn handle_refusal(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> Answered {
         let Role::Leader(leader) = &mut self.role else { return Answered::default() };
-        // Only this error says for certain that the controller changed nothing.
+        // Only INELIGIBLE_REPLICA guarantees that the controller's state is unchanged.
         let is_unchanged = code == ErrorCode::IneligibleReplica;
-        // With these, the metadata log will bring the new state. Until then the proposed ISR counts for the high watermark.
+        // After these errors, the metadata log will deliver the new state. Until then, the high watermark keeps waiting for the
+        // proposed ISR.
         let is_outdated = matches!(
             code,
             ErrorCode::UnknownTopicOrPartition
@@ -214,12 +220,13 @@ impl Partition {
         if is_unchanged {
             self.emit_isr_adopted(cx);
         }
-        // After any other error, such as a time-out or a change of the controller, the outcome is unknown. The same proposal is
-        // sent again: if it was applied, the controller refuses it by its partition epoch, and the metadata log brings the result.
+        // After any other error, such as a timeout or a controller failover, the outcome is unknown, so resend the same proposal.
+        // If the first attempt succeeded, the controller rejects the retry because of its stale partition epoch, and the metadata
+        // log delivers the result.
         Answered { high_watermark: None, retry: !is_unchanged && !is_outdated }
     }
 
-    /// Whether a member of the ISR has not been caught up for `replica.lag.time.max.ms`.
+    /// Returns whether any ISR member has failed to catch up within `replica.lag.time.max.ms`.
     #[must_use]
     pub fn has_lagging_member(&self, now: Instant) -> bool {
         let Role::Leader(leader) = &self.role else { return false };
@@ -237,7 +244,7 @@ impl Partition {
         });
     }
 
-    /// The committed ISR without the members that have not been caught up for `replica.lag.time.max.ms`.
+    /// Returns the members of the committed ISR that have caught up within `replica.lag.time.max.ms`.
     fn caught_up_members(&self, leader: &Leader, now: Instant) -> BrokerSet {
         let (end, lag_max) = (self.log.end_offset(), self.setup.lag_time_max);
         let lagging = leader.followers.iter().filter(|follower| !follower.is_caught_up(end, now, lag_max));
@@ -246,7 +253,8 @@ impl Partition {
 }
 
 impl Leader {
-    /// The broker epoch of a member in a proposal: the leader's own, or the one under which a follower fetched.
+    /// Returns the broker epoch to include in a proposal. This is the registered epoch for the leader, and the epoch from the
+    /// latest fetch for a follower.
     fn fetched_epoch(&self, broker: BrokerId, me: BrokerId, members: &Membership) -> Option<BrokerEpoch> {
         if broker == me { members.registered_epoch(me) } else { self.follower(broker)?.broker_epoch }
     }

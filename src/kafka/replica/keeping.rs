@@ -1,8 +1,11 @@
-//! Retention and cleaning of a replica's log, which each replica does for itself, by its own clock.
+//! Applies retention and compaction to a replica's log.
 //!
-//! Invariant: only records below the high watermark are deleted. Leader and followers do this independently, each in its own log.
+//! The leader and the followers do not coordinate this work. Each replica cleans up its own log according to its own broker's
+//! clock.
 //!
-//! Source: Kafka's `LogManager.cleanupLogs`, `LogCleaner`. Called by: `broker/retention`, `broker/cleaner`.
+//! Invariant: only records below the high watermark are deleted.
+//!
+//! Source: Kafka's `LogManager.cleanupLogs`, `LogCleaner`.
 
 use super::partition::Partition;
 use crate::log::{Candidate, Cleaning, Progress, RetentionView};
@@ -11,13 +14,13 @@ use tribunal_model::context::Context;
 use tribunal_model::time::{Duration, Timestamp};
 
 impl Partition {
-    /// Deletes the segments that have exceeded their retention. Returns whether there were any. If the disk fails, the replica
-    /// goes offline.
+    /// Deletes the segments that have exceeded a retention limit, and returns whether any segment was deleted. If the disk fails,
+    /// the replica goes offline.
     pub fn delete_due_segments(&mut self, by_record_time: Switch, cx: &mut Context<'_>) -> bool {
         if self.is_offline() {
             return false;
         }
-        // Uncommitted segments stay, however old their records are: a follower may not have fetched them
+        // Keep segments with uncommitted records regardless of their age, because a follower may not have fetched them yet
         // (`UnifiedLog.deleteOldSegments`).
         let view = RetentionView { high_watermark: self.high_watermark, by_record_time };
         match self.log.delete_due_segments(view, cx) {
@@ -29,7 +32,7 @@ impl Partition {
         }
     }
 
-    /// Forgets the idempotent producers that have written nothing for `expiration`.
+    /// Removes the state of idempotent producers that have not written anything for `expiration`.
     pub fn expire_producers(&mut self, expiration: Duration, cx: &mut Context<'_>) {
         let expiration = i64::try_from(expiration.as_millis()).unwrap_or(i64::MAX);
         self.log.expire_producers(Timestamp(cx.wall().0.saturating_sub(expiration)), cx);
@@ -42,16 +45,16 @@ impl Partition {
         }
     }
 
-    /// The part of its log to clean, if cleaning is worth while.
+    /// Returns the range of the log to clean, or `None` if the log does not need cleaning.
     pub fn cleaning_candidate(&self, cx: &mut Context<'_>) -> Option<Candidate> {
         if self.is_offline() {
             return None;
         }
-        // Not beyond an open transaction: nobody knows whether its records count.
+        // Stop at the last stable offset, because an open transaction may still be aborted.
         self.log.cleaning_candidate(self.last_stable_offset(), cx.wall(), cx)
     }
 
-    /// Does one step of cleaning its log. If the disk fails, the replica goes offline.
+    /// Performs one step of cleaning the log. If the disk fails, the replica goes offline.
     pub fn clean_step(&mut self, cleaning: &mut Cleaning, cx: &mut Context<'_>) -> Progress {
         if self.is_offline() {
             return Progress::Aborted;

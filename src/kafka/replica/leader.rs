@@ -1,12 +1,15 @@
-//! A leader: appends records, takes a follower's fetch as its acknowledgement, and advances the high watermark.
+//! The leader side of replication.
+//!
+//! The leader appends the batches that producers send. When a follower fetches from an offset, the leader treats the fetch as an
+//! acknowledgment of every record below that offset. The leader then advances the high watermark to the lowest log end offset among
+//! the in-sync replicas, which commits the records below that offset.
 //!
 //! Invariant: the high watermark never exceeds the log end offset of any member of the *maximal* ISR, which is the committed ISR
-//! and the replicas proposed for it (KIP-497); and it never decreases while the leader leads.
+//! plus any replicas that have been proposed for it (KIP-497). The high watermark never decreases while the replica remains the
+//! leader.
 //!
-//! Source: KIP-497, KIP-903, KIP-966 (no progress under min ISR); Kafka's `Partition.appendRecordsToLeader`,
+//! Source: KIP-497, KIP-903, KIP-966 (no progress below the minimum ISR size); Kafka's `Partition.appendRecordsToLeader`,
 //! `updateFollowerFetchState`, `maybeIncrementLeaderHW` and `Replica`.
-//!
-//! Called by: `broker/produce`, `broker/fetch`.
 
 use bytes::Bytes;
 
@@ -25,26 +28,26 @@ use tribunal_model::time::{Duration, Instant, Timestamp};
 /// The state of a leader.
 #[derive(Clone, Debug)]
 pub struct Leader {
-    /// The offset at which its leader epoch starts.
+    /// The start offset of the current leader epoch.
     pub(super) epoch_start: Offset,
-    /// Every other replica, in the order of the assignment.
+    /// The progress of every other replica, in assignment order.
     pub(super) followers: Vec<FollowerProgress>,
     pub(super) isr: Isr,
 }
 
-/// The progress of a follower, known from its fetches.
+/// The leader's view of a follower's progress, based on the follower's fetches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FollowerProgress {
     pub broker: BrokerId,
-    /// Its log end offset at its last fetch; `None` before its first fetch from this leader.
+    /// The follower's log end offset as of its last fetch, or `None` if it has not fetched from this leader yet.
     pub end: Option<Offset>,
-    /// Its log start offset at its last fetch.
+    /// The follower's log start offset as of its last fetch.
     pub(super) log_start: Offset,
-    /// The broker epoch of its last fetch (KIP-903).
+    /// The broker epoch in the follower's last fetch (KIP-903).
     pub(super) broker_epoch: Option<BrokerEpoch>,
     pub(super) fetched_at: Option<Instant>,
     pub(super) leader_end_at_fetch: Offset,
-    /// The last time at which it had everything that the leader had; `None` if never.
+    /// The last time at which the follower had all of the leader's records, or `None` if it has never caught up.
     pub(super) caught_up_at: Option<Instant>,
 }
 
@@ -53,36 +56,36 @@ pub struct FollowerProgress {
 pub struct Appended {
     /// The offset of the batch's first record.
     pub base: Offset,
-    /// The offset of its last record.
+    /// The offset of the batch's last record.
     pub last: Offset,
-    /// The timestamp that the leader assigned, with LogAppendTime.
+    /// The timestamp that the leader assigned, if the topic uses `LogAppendTime`.
     pub log_append_time: Option<Timestamp>,
-    /// The event of the append.
+    /// The event that reported the append.
     pub event: Step,
-    /// The event of the high watermark, if it advanced at once because the leader is the only member of the maximal ISR.
+    /// The high watermark event, if the append was committed immediately because the leader is the only member of the maximal ISR.
     pub high_watermark: Option<Step>,
 }
 
-/// The result of a follower's fetch.
+/// The result of recording a follower's fetch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The event that raised the high watermark.
+    /// The high watermark event, if the high watermark advanced.
     pub high_watermark: Option<Step>,
     /// The ISR to propose to the controller, if the follower has caught up.
     pub proposal: Option<Proposal>,
-    /// The follower's log start offset has advanced.
+    /// Whether the follower's log start offset has advanced.
     pub log_start_moved: bool,
 }
 
-/// The rules of replicas that an experiment can replace.
+/// The replication rules that an experiment can replace.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
-    /// The high watermark, given the leader's log end offset, its followers and the brokers that count (not the leader itself).
+    /// Computes the high watermark from the leader's log end offset, the followers' progress and the set of followers to wait for.
     /// The default is [`lowest_end`].
     pub high_watermark: fn(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset,
-    /// The end offset of an epoch in a log. The default is [`end_offset_for`].
+    /// Looks up the end offset of a leader epoch in a log. The default is [`end_offset_for`].
     pub end_offset_for: EndOffsetFor,
-    /// What the cleaner drops. The default is [`why_dropped`].
+    /// Decides which records the log cleaner removes. The default is [`why_dropped`].
     pub why_dropped: WhyDropped,
 }
 
@@ -92,7 +95,8 @@ impl Default for Rules {
     }
 }
 
-/// The lowest log end offset of the leader and the followers that count; 0 for a follower that has not fetched yet.
+/// Returns the lowest log end offset among the leader and the followers in `counting`. A follower that has not fetched yet counts
+/// as being at offset 0.
 #[must_use]
 pub fn lowest_end(leader_end: Offset, followers: &[FollowerProgress], counting: BrokerSet) -> Offset {
     let counted = followers.iter().filter(|follower| counting.contains(follower.broker));
@@ -103,11 +107,12 @@ impl Partition {
     // Tests: `tests/machines/golden/replica/high_watermark_needs_the_next_fetch.script`,
     // `tests/machines/golden/replica/maximal_isr_holds_the_high_watermark_back.script`.
     // ANCHOR: advance-high-watermark
-    /// Advances the high watermark to the offset up to which the whole maximal ISR has the log. Returns the event if it moved.
+    /// Advances the high watermark to the lowest log end offset in the maximal ISR. Returns the event if the high watermark
+    /// advanced.
     ///
-    /// It also waits for a caught-up replica that may join the ISR: otherwise that replica could chase the high watermark for
-    /// ever. It does not advance while the committed ISR is smaller than `min.insync.replicas` (KAFKA-15583): eligible leader
-    /// replicas (KIP-966) rely on having all committed records.
+    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR, because that replica could
+    /// otherwise chase the high watermark forever. The high watermark does not advance while the committed ISR is smaller than
+    /// `min.insync.replicas` (KAFKA-15583), which guarantees that eligible leader replicas (KIP-966) have all committed records.
     pub fn advance_high_watermark(&mut self, members: &Membership, cx: &mut Context<'_>) -> Option<Step> {
         let Role::Leader(leader) = &self.role else { return None };
         let variants = &self.setup.variants;
@@ -121,8 +126,9 @@ impl Partition {
         }
         let counting = leader.counting(end, cx.mono(), &self.setup, members);
         let new = (self.setup.rules.high_watermark)(end, &leader.followers, counting);
-        assert!(new <= end, "the high watermark never exceeds the leader's log end");
-        // The followers of a new leader may not have fetched yet. The high watermark waits for them; it never decreases.
+        assert!(new <= end, "the high watermark must not exceed the leader's log end offset");
+        // The followers of a new leader may not have fetched yet. In that case, keep the current high watermark instead of lowering
+        // it.
         if new <= old {
             return None;
         }
@@ -138,10 +144,11 @@ impl Partition {
     // ANCHOR: append
     /// Appends a producer's batch.
     ///
-    /// Errors: NOT_LEADER_OR_FOLLOWER; NOT_ENOUGH_REPLICAS with acks=all, before anything is written; the errors of the log.
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader. With `acks=all`, returns NOT_ENOUGH_REPLICAS without
+    /// writing anything if the ISR is too small. Errors from the log are passed through.
     pub fn append(&mut self, batch: &Bytes, acks: Acks, members: &Membership, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
         let isr = self.leading(None)?.isr.committed;
-        // Before the append: the producer retries, and a batch that was appended and then refused would stay in the log.
+        // Check before appending. Otherwise the rejected batch would stay in the log, and the producer would retry it.
         if acks == Acks::All && isr.len() < self.effective_min_isr() {
             return Err(ErrorCode::NotEnoughReplicas);
         }
@@ -149,8 +156,8 @@ impl Partition {
         let appended = self.log.append_as_leader(batch, epoch, cx);
         let appended = appended.map_err(|code| self.refuse(code, cx))?;
         let event = cx.latest();
-        // With a single replica, or an ISR of the leader alone, the append is committed at once: no fetch will follow that could
-        // report it.
+        // If the leader is the only replica or the only ISR member, commit the records now, because no follower fetch may arrive to
+        // trigger the commit.
         let high_watermark = self.advance_high_watermark(members, cx);
         Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: appended.log_append_time, high_watermark })
     }
@@ -158,7 +165,8 @@ impl Partition {
 
     /// Appends the marker that ends a producer's transaction.
     ///
-    /// Errors: NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS; those of [`PartitionLog::append_marker`](crate::log::PartitionLog).
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and NOT_ENOUGH_REPLICAS if the ISR is too small. Errors
+    /// from [`PartitionLog::append_marker`](crate::log::PartitionLog) are passed through.
     pub fn append_marker(
         &mut self,
         end: TransactionEnd,
@@ -178,11 +186,11 @@ impl Partition {
     }
 
     // ANCHOR: record-fetch
-    /// Records a follower's fetch, which acknowledges everything below its fetch offset. The high watermark may advance, and the
-    /// follower may join the ISR.
+    /// Records a follower's fetch, which acknowledges every record below its fetch offset. As a result, the high watermark may
+    /// advance, and the leader may propose adding the follower to the ISR.
     ///
-    /// Errors: NOT_LEADER_OR_FOLLOWER for an older registration than the known one (KIP-903, with `isr-eligibility =
-    /// broker-epoch`); UNKNOWN_LEADER_EPOCH for a broker that is not known as a replica yet.
+    /// With `isr-eligibility = broker-epoch`, returns NOT_LEADER_OR_FOLLOWER if the fetch has a stale broker epoch (KIP-903).
+    /// Returns UNKNOWN_LEADER_EPOCH if the leader does not yet know that the broker is a replica.
     pub fn record_fetch(
         &mut self,
         from: ReplicaState,
@@ -191,13 +199,13 @@ impl Partition {
         cx: &mut Context<'_>,
     ) -> Result<Progress, ErrorCode> {
         let (partition, leader_end, end) = (self.partition(), self.log.end_offset(), item.fetch_offset);
-        assert!(end <= leader_end, "a fetch beyond the leader's end is refused before it counts");
+        assert!(end <= leader_end, "a fetch beyond the leader's log end offset must be rejected before it is recorded");
         let Role::Leader(leader) = &mut self.role else { return Err(ErrorCode::NotLeaderOrFollower) };
-        // The follower may know a newer assignment than this leader. It retries until the leader knows it too.
+        // The follower may have seen a newer assignment than this leader, and will retry until the leader's metadata catches up.
         let follower = leader.follower_mut(from.broker).ok_or(ErrorCode::UnknownLeaderEpoch)?;
         let known = members.unfenced_epoch(from.broker);
         let checks_epochs = self.setup.variants.isr_eligibility == IsrEligibility::BrokerEpoch;
-        // A delayed fetch from before the follower's restart says nothing about its present log (KIP-903).
+        // A delayed fetch from before the follower restarted says nothing about the follower's current log (KIP-903).
         if checks_epochs && from.epoch.is_some() && known > from.epoch {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
@@ -208,18 +216,19 @@ impl Partition {
         if moved {
             cx.emit(ReplicaFact::FollowerProgressed { partition, follower: from.broker, end });
         }
-        // In this order, as in `Partition.updateFollowerFetchState`: once it is proposed, the high watermark waits for this
-        // follower too.
+        // Propose the ISR expansion first, as `Partition.updateFollowerFetchState` does, so that the high watermark also waits for
+        // this follower.
         let proposal = self.propose_expansion(from.broker, members, cx);
         let high_watermark = if moved { self.advance_high_watermark(members, cx) } else { None };
         Ok(Progress { high_watermark, proposal, log_start_moved })
     }
     // ANCHOR_END: record-fetch
 
-    /// Whether the records below `required` are committed, for a waiting request with acks=all: `None` while they are not.
+    /// Checks whether a delayed `acks=all` request can be completed. Returns `None` while the records below `required` are
+    /// uncommitted, and returns the ISR once they are committed.
     ///
-    /// Errors: NOT_ENOUGH_REPLICAS_AFTER_APPEND if they are, but the ISR has shrunk below `min.insync.replicas`;
-    /// NOT_LEADER_OR_FOLLOWER.
+    /// Returns NOT_ENOUGH_REPLICAS_AFTER_APPEND if the records are committed but the ISR has shrunk below `min.insync.replicas`.
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is no longer the leader.
     ///
     /// Tests: `tests/machines/golden/replica/min_isr_is_checked_again_before_the_response.script`.
     #[must_use]
@@ -229,20 +238,20 @@ impl Partition {
             return None;
         }
         let counted = leader.isr.counted(self.setup.variants.hw_isr);
-        // Checked again, because the ISR may have shrunk while the request waited. The records are committed, but on fewer replicas
-        // than the topic requires; the producer decides whether to retry.
+        // Check the ISR size again, because the ISR may have shrunk while the request was waiting. In that case, the records are
+        // committed on fewer replicas than the topic requires, and the producer decides whether to retry.
         let is_enough = counted.len() >= self.effective_min_isr();
         Some(if is_enough { Ok(counted) } else { Err(ErrorCode::NotEnoughReplicasAfterAppend) })
     }
 }
 
 impl Leader {
-    /// A leader at the start of its epoch. Followers in the ISR count as caught up at first; a leader that also led the epoch
-    /// before keeps what it knows of them.
+    /// Creates the leader state for a new epoch. Followers in the ISR initially count as caught up. A leader that also led the
+    /// previous epoch keeps the progress of its followers.
     ///
-    /// Kafka differs: a broker that learns late of several epochs, and leads the first and the last, keeps what it knew even if
-    /// another broker led in between (`Replica.resetReplicaState`). Then a follower that has truncated its log for that one is
-    /// credited with records that it no longer has.
+    /// Kafka differs: if a Kafka broker learns of several epochs at once and leads both the first and the last, it keeps the
+    /// follower progress even if another broker led in between (`Replica.resetReplicaState`). A follower that truncated its log for
+    /// the intermediate leader is then credited with records that it no longer has.
     pub(super) fn new(me: BrokerId, now: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
         let followers = now.replicas.iter().filter(|replica| **replica != me);
         let followers = followers.map(|broker| {
@@ -262,7 +271,7 @@ impl Leader {
         self.followers.iter().find(|follower| follower.broker == broker)
     }
 
-    /// Who is in sync.
+    /// Returns the leader's view of the ISR.
     #[must_use]
     pub fn isr(&self) -> &Isr {
         &self.isr
@@ -272,7 +281,7 @@ impl Leader {
         self.followers.iter_mut().find(|follower| follower.broker == broker)
     }
 
-    /// Updates the followers after a reassignment: keeps what is known of the remaining ones.
+    /// Updates the list of followers after a reassignment, and keeps the progress of the followers that remain.
     pub(super) fn follow_replicas(&mut self, me: BrokerId, replicas: &[BrokerId]) {
         self.followers.retain(|follower| replicas.contains(&follower.broker));
         for broker in replicas {
@@ -282,7 +291,8 @@ impl Leader {
         }
     }
 
-    /// The ISR that counts, and the replicas that have caught up and may join it.
+    /// Returns the replicas that the high watermark waits for, which are the ISR and any caught-up replicas that are eligible to
+    /// join it.
     fn counting(&self, end: Offset, now: Instant, setup: &ReplicaSetup, members: &Membership) -> BrokerSet {
         let (lag_max, eligibility) = (setup.lag_time_max, setup.variants.isr_eligibility);
         let counted = self.isr.counted(setup.variants.hw_isr);
@@ -307,9 +317,11 @@ impl FollowerProgress {
         }
     }
 
-    /// Records a fetch at `end`. The follower has caught up now if it reached the leader's log end offset. If it now reaches the
-    /// end that the leader had at its last fetch, it had caught up at that time: so constant appends do not make a follower look
-    /// as if it lagged.
+    /// Records a fetch at offset `end`.
+    ///
+    /// The follower is caught up now if it has reached the leader's log end offset. If the follower has only reached the offset at
+    /// which the leader's log ended during the previous fetch, it counts as caught up at the time of that fetch. This rule prevents
+    /// a steady stream of appends from making a healthy follower appear to lag.
     fn note_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
         if end >= leader_end {
             self.caught_up_at = self.caught_up_at.max(Some(now));
@@ -322,16 +334,17 @@ impl FollowerProgress {
         self.leader_end_at_fetch = self.leader_end_at_fetch.max(leader_end);
     }
 
-    /// Whether it has everything that the leader has, or had so at most `lag_max` ago (`replica.lag.time.max.ms`).
+    /// Returns whether the follower has all of the leader's records, or was caught up within the last `lag_max`
+    /// (`replica.lag.time.max.ms`).
     pub(super) fn is_caught_up(&self, leader_end: Offset, now: Instant, lag_max: Duration) -> bool {
         self.end == Some(leader_end) || self.caught_up_at.is_some_and(|at| now.since(at) <= lag_max)
     }
 
-    /// Whether it may join the ISR: it is registered, not fenced (KIP-841), and fetches under its present registration (KIP-903).
-    /// The older rules require less.
+    /// Returns whether the follower is eligible to join the ISR. The broker must be registered and unfenced (KIP-841), and must
+    /// fetch with its current broker epoch (KIP-903). The older variants are less strict.
     ///
-    /// Kafka differs: a fetch without a broker epoch, from a version before KIP-903, also qualifies there. Here every broker
-    /// sends its epoch as soon as it has one, and a fetch from before that does not qualify.
+    /// Kafka differs: Kafka also accepts a fetch without a broker epoch, for compatibility with brokers that predate KIP-903. In
+    /// the simulator, every broker sends its epoch as soon as it has registered, and earlier fetches do not qualify.
     pub(super) fn may_join(&self, members: &Membership, eligibility: IsrEligibility) -> bool {
         match eligibility {
             IsrEligibility::Any => true,

@@ -1,11 +1,11 @@
-//! The log start offset: the leader advances it, followers learn it from their next fetch response, and report theirs in the
-//! fetch after that.
+//! Propagates the log start offset from the leader to the followers.
 //!
-//! Invariant: the log start offset never exceeds the high watermark. The low watermark is the lowest log start offset of all
-//! replicas that are alive.
+//! The leader advances its log start offset first. Each follower learns the new offset from its next fetch response and reports its
+//! own log start offset in the following fetch. The low watermark is the lowest log start offset among all live replicas.
 //!
-//! Source: KIP-107; Kafka's `Partition.deleteRecordsOnLeader`, `lowWatermarkIfLeader`. Called by: `broker/delete_records`,
-//! [`super::follower`].
+//! Invariant: the log start offset never exceeds the high watermark.
+//!
+//! Source: KIP-107; Kafka's `Partition.deleteRecordsOnLeader`, `lowWatermarkIfLeader`.
 
 use super::Membership;
 use super::partition::Partition;
@@ -14,21 +14,21 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::ids::Offset;
 
 impl Partition {
-    /// Deletes all records below `to` on the leader (`None`: below the high watermark). Returns the log start offset that every
-    /// replica has to reach.
+    /// Deletes all records below `to` on the leader, or all records below the high watermark if `to` is `None`. Returns the log
+    /// start offset that every replica must reach.
     ///
-    /// Errors: POLICY_VIOLATION if the topic is compacted only; OFFSET_OUT_OF_RANGE above the high watermark;
-    /// NOT_LEADER_OR_FOLLOWER; KAFKA_STORAGE_ERROR.
+    /// Returns POLICY_VIOLATION if the topic's cleanup policy is only `compact`, and OFFSET_OUT_OF_RANGE if `to` is above the high
+    /// watermark. Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if the disk has failed.
     pub fn delete_records(&mut self, to: Option<Offset>, cx: &mut Context<'_>) -> Result<Offset, ErrorCode> {
         self.leading(None)?;
         let policy = self.log.config().cleanup_policy;
-        // Compaction keeps the last record of each key. Deletion by offset would break that. An empty policy, allowed since
-        // KAFKA-19112, permits it: there it is the only way to delete records.
+        // Compaction guarantees that the latest record for each key is retained, and deleting by offset would break that guarantee.
+        // An empty cleanup policy (allowed since KAFKA-19112) permits DeleteRecords, which is then the only way to delete records.
         if policy.compact && !policy.delete {
             return Err(ErrorCode::PolicyViolation);
         }
         let to = to.unwrap_or(self.high_watermark);
-        // Above the high watermark another leader may take over with a shorter log, whose end would then be below the log start
+        // Never delete beyond the high watermark, because a new leader might have a shorter log that ends below the new log start
         // offset.
         if to > self.high_watermark {
             return Err(ErrorCode::OffsetOutOfRange);
@@ -37,21 +37,23 @@ impl Partition {
         Ok(to)
     }
 
-    /// The lowest log start offset of all replicas that are alive. Fenced followers do not count.
+    /// Returns the lowest log start offset among all live replicas, ignoring fenced followers.
     ///
-    /// Errors: NOT_LEADER_OR_FOLLOWER; KAFKA_STORAGE_ERROR.
+    /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if the disk has failed.
     pub fn low_watermark(&self, members: &Membership) -> Result<Offset, ErrorCode> {
         let leader = self.leading(None)?;
-        // A dead replica would hold up the request until it times out. It adopts the leader's log start offset when it fetches
-        // again.
-        // Kafka differs: it also waits for a follower in controlled shutdown (`KRaftMetadataCache.hasAliveBroker`).
+        // Skip dead replicas, which would block the request until it times out. A dead replica adopts the leader's log start offset
+        // when it resumes fetching.
+        //
+        // Kafka differs: Kafka also waits for a follower that is in controlled shutdown (`KRaftMetadataCache.hasAliveBroker`).
         let alive = leader.followers.iter().filter(|follower| members.is_alive(follower.broker));
         Ok(alive.fold(self.log.start_offset(), |lowest, follower| lowest.min(follower.log_start)))
     }
 
-    /// The one place where the log start offset advances, other than by a new log. If the disk fails, the replica goes offline.
+    /// Advances the log start offset for a DeleteRecords request or to match the leader. If the disk fails, the replica goes
+    /// offline.
     pub(super) fn advance_log_start(&mut self, to: Offset, cx: &mut Context<'_>) -> Result<(), ErrorCode> {
-        assert!(to <= self.high_watermark, "uncommitted records are not deleted");
+        assert!(to <= self.high_watermark, "uncommitted records must not be deleted");
         match self.log.advance_start(to, cx) {
             Ok(_) => {
                 self.tell_stable_offset(cx);

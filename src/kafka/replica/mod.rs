@@ -1,8 +1,32 @@
-//! Replication: a replica as leader and as follower, the ISR, the high watermark, and the requests that wait for it.
+//! Partition replication, which keeps the logs of a partition's replicas consistent.
 //!
-//! ## Three replicas, moved by hand
+//! The controller elects one replica of each partition as the leader and gives each leadership term a new leader epoch. Producers
+//! write to the leader, and the followers fetch from the leader. Followers send no separate acknowledgments: a fetch at offset N
+//! tells the leader that the follower has every record below N.
 //!
-//! A replica knows only what it is told. Here a record is appended, copied and committed, without a broker or a network:
+//! The in-sync replicas (ISR) are the leader and the followers that have recently caught up with it. The leader sets the high
+//! watermark to the lowest log end offset in the ISR, and the records below the high watermark are committed. Consumers read only
+//! committed records, and a producer that uses `acks=all` receives its acknowledgment only after its records are committed. Any ISR
+//! member can therefore become the leader without losing a committed record.
+//!
+//! When a follower falls behind or catches up, the leader asks the controller to change the ISR. While that request is pending, the
+//! high watermark waits for the maximal ISR, which is the union of the old and the proposed ISR.
+//!
+//! After a leader change, a follower may have uncommitted records that the new leader does not have. The follower and the leader
+//! compare leader epochs to find where their logs diverge, and the follower truncates its log at that offset before it fetches more
+//! records.
+//!
+//! Invariant: every member of the maximal ISR has every record below the high watermark.
+//!
+//! Source: KIP-101, KIP-107, KIP-207, KIP-279, KIP-320, KIP-392, KIP-497, KIP-841, KIP-903, KIP-966; Kafka's `Partition` and
+//! `Replica`.
+//!
+//! Not modeled: observers and remote log storage.
+//!
+//! ## Example
+//!
+//! A replica acts only when its methods are called. This example appends, replicates and commits one record across three replicas,
+//! without a broker or a network:
 //!
 //! ```
 //! use std::sync::Arc;
@@ -21,14 +45,14 @@
 //!
 //! const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 //!
-//! /// One turn of a broker: a `Context` is its clock, its disk and the place where its events go.
+//! /// Runs one step of a broker. The `Context` provides the broker's clock and disk and collects its events.
 //! fn turn<T>(me: BrokerId, disk: &mut SimDisk, act: impl FnOnce(&mut Context<'_>) -> T) -> T {
 //!     let (process, at, wall) = (ProcessId::Broker(me), Instant::ZERO, Timestamp::RUN_START);
 //!     let moment = Moment { at, process, incarnation: Incarnation(1), mono: at, wall, trail: Trail::NONE };
 //!     act(&mut Context::new(moment, disk, &mut Choices::new(0, Luck::None, &[]), &mut Outbox::default()))
 //! }
 //!
-//! // The controller has decided: b1 leads, and all three are in sync.
+//! // The controller has elected b1 as the leader, and all three replicas are in the ISR.
 //! let (b1, b2, b3, members) = (BrokerId(1), BrokerId(2), BrokerId(3), Membership::default());
 //! let decided = PartitionFacts { leader: Some(b1), isr: [b1, b2, b3].into_iter().collect(), ..PartitionFacts::new(vec![b1, b2, b3]) };
 //! let [(_, mut leader, mut disk), mut followers @ ..] = [b1, b2, b3].map(|me| {
@@ -47,7 +71,7 @@
 //! batch.append(Timestamp::RUN_START, Some(b"Bob"), Some(b"two cups"), &[]);
 //! turn(b1, &mut disk, |cx| leader.append(&batch.build(), Acks::All, &members, cx))?;
 //!
-//! // Each follower fetches three times. After each round: the high watermark of the leader, and that of b3.
+//! // Each follower fetches three times. After each round, record the high watermarks of the leader and of b3.
 //! let mut rounds = Vec::new();
 //! for _ in 0..3 {
 //!     for (broker, follower, its_disk) in &mut followers {
@@ -57,7 +81,7 @@
 //!             partition, current_leader_epoch, fetch_offset, last_fetched_epoch, log_start_offset, partition_max_bytes: 1 << 20,
 //!         };
 //!         let found = turn(b1, &mut disk, |cx| leader.read(&fetch, Reader::Replica, 1 << 20, cx))?;
-//!         // The offset from which a follower fetches is its acknowledgement of all before it.
+//!         // A follower's fetch acknowledges every record below the fetch offset.
 //!         let from = ReplicaState { broker: *broker, epoch: None, directory: None };
 //!         turn(b1, &mut disk, |cx| leader.record_fetch(from, &fetch, &members, cx))?;
 //!         let offsets = LeaderOffsets { high_watermark: found.high_watermark, log_start: found.log_start_offset };
@@ -65,36 +89,26 @@
 //!     }
 //!     rounds.push((leader.high_watermark().0, followers[1].1.high_watermark().0));
 //! }
-//! // The first round copies the record, the second one commits it, and in the third one b3 learns that.
+//! // The first round replicates the record, the second round commits it, and in the third round b3 learns of the commit.
 //! assert_eq!(rounds, [(0, 0), (1, 0), (1, 1)]);
 //! # Ok::<(), tribunal::error::ErrorCode>(())
 //! ```
 //!
-//! ## The files
+//! ## Modules
 //!
-//! * [`partition`]: a replica, its role, and all transitions between roles.
-//! * [`leader`]: appending, the follower's fetch as acknowledgement, and **where the high watermark is advanced**:
-//!   [`Partition::advance_high_watermark`].
-//! * [`read`]: reading batches, divergence of logs, offsets by timestamp, end offsets of epochs; and fencing of readers.
-//! * [`follower`]: appending fetched batches, learning the high watermark, truncating what the leader does not have.
-//! * `keeping`: retention and cleaning of the log.
-//! * `log_start`: deletion of records, and how followers learn of it.
-//! * `preferred`: the follower that a consumer should read from (KIP-392).
-//! * [`isr`]: shrinking and expanding the ISR, the proposal in flight, and the controller's answer.
-//! * [`purgatory`]: requests that wait for the high watermark (Produce) or for records (Fetch).
-//! * [`partitions`]: all replicas of one broker, by partition.
+//! * [`partition`] defines a replica, its roles and the transitions between roles.
+//! * [`leader`] appends records, tracks the followers and **advances the high watermark** in [`Partition::advance_high_watermark`].
+//! * [`read`] serves fetches and offset lookups, validates leader epochs and detects diverging logs.
+//! * [`follower`] appends fetched batches, learns the high watermark and truncates diverging logs.
+//! * `keeping` applies retention and compaction to the log.
+//! * `log_start` deletes records on request and propagates the log start offset to the followers.
+//! * `preferred` selects the follower that a consumer should read from (KIP-392).
+//! * [`isr`] proposes ISR changes and handles the controller's responses.
+//! * [`purgatory`] holds delayed requests, such as Produce and Fetch requests.
+//! * [`partitions`] stores all replicas of one broker.
 //!
-//! Invariant: a record below the high watermark is on every member of the maximal ISR.
-//!
-//! Source: KIP-101, KIP-107, KIP-207, KIP-279, KIP-320, KIP-392, KIP-497, KIP-841, KIP-903, KIP-966; Kafka's `Partition` and
-//! `Replica`.
-//!
-//! Called by: `broker`.
-//!
-//! Not modelled: observers, remote log storage.
-//!
-//! Tests: situations in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. Its laws are the checks, under
-//! `scenarios/chaos/storm.toml`.
+//! Tests: golden scripts in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. The checks verify the
+//! invariants under `scenarios/chaos/storm.toml`.
 
 pub mod follower;
 pub mod isr;
@@ -123,25 +137,25 @@ pub use read::{Found, Reader};
 #[derive(Clone, Debug)]
 pub struct ReplicaSetup {
     pub me: BrokerId,
-    /// `replica.lag.time.max.ms`
+    /// The value of `replica.lag.time.max.ms`.
     pub lag_time_max: Duration,
-    /// Which historical versions of Kafka's rules apply. They may change while the broker runs: then every replica gets a new
-    /// setup.
+    /// The variants that select historical Kafka behavior. If the variants change while the broker is running, every replica
+    /// receives a new setup.
     pub variants: Variants,
     pub rules: Rules,
 }
 
 impl ReplicaSetup {
-    /// Whether leader epochs are compared (KIP-320).
+    /// Returns whether the leader epoch in requests is validated (KIP-320).
     #[must_use]
     pub fn is_fencing(&self) -> bool {
         self.variants.epoch_fencing == EpochFencing::Kip320
     }
 
-    /// How a new follower finds out where to truncate its log.
+    /// Returns the protocol that a new follower uses to find its truncation offset.
     ///
-    /// The Fetch response can tell it only if epochs are compared. Otherwise the rule before that applies, which requests the end
-    /// offset of the last epoch with the answer of KIP-279.
+    /// Truncation based on the Fetch response requires epoch fencing. Without epoch fencing, the follower falls back to the earlier
+    /// protocol, in which it requests the end offset of its last epoch as described in KIP-279.
     #[must_use]
     pub fn alignment(&self) -> Alignment {
         match (self.variants.truncation, self.variants.epoch_fencing) {
@@ -152,18 +166,18 @@ impl ReplicaSetup {
     }
 }
 
-/// How a new follower truncates its log.
+/// The protocol that a new follower uses to find its truncation offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Alignment {
-    /// To its own high watermark (before KIP-101).
+    /// The follower truncates to its own high watermark, as it did before KIP-101.
     OwnHighWatermark,
-    /// By the answer to OffsetForLeaderEpoch, before it fetches (KIP-101, KIP-279).
+    /// The follower sends an OffsetForLeaderEpoch request before it starts fetching (KIP-101, KIP-279).
     EndOfLastEpoch,
-    /// By the Fetch response, if the logs diverge (KIP-595).
+    /// The follower truncates when a Fetch response reports that the logs have diverged (KIP-595).
     FetchResponse,
 }
 
-/// The brokers, as this broker's metadata has them: registered or not, with which epoch, fenced or not.
+/// The registered brokers and their epochs, fencing states and racks, according to this broker's metadata.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
     brokers: Vec<(BrokerId, Registration)>,
@@ -174,12 +188,12 @@ pub struct Membership {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Registration {
     pub epoch: BrokerEpoch,
-    /// It is not alive.
+    /// Whether the broker is fenced and therefore not considered alive.
     pub fenced: bool,
 }
 
 impl Membership {
-    /// Sets a broker's newest registration.
+    /// Stores a broker's latest registration.
     pub fn set(&mut self, broker: BrokerId, registration: Registration) {
         match self.brokers.iter_mut().find(|(known, _)| *known == broker) {
             Some((_, old)) => *old = registration,
@@ -192,25 +206,25 @@ impl Membership {
         self.racks.extend(rack.map(|rack| (broker, rack)));
     }
 
-    /// A broker's rack, if it has one.
+    /// Returns a broker's rack, if it has one.
     #[must_use]
     pub fn rack(&self, broker: BrokerId) -> Option<&Rack> {
         self.racks.iter().find(|(known, _)| *known == broker).map(|(_, rack)| rack)
     }
 
-    /// Whether a broker is registered and not fenced.
+    /// Returns whether a broker is registered and unfenced.
     #[must_use]
     pub fn is_alive(&self, broker: BrokerId) -> bool {
         self.unfenced_epoch(broker).is_some()
     }
 
-    /// The epoch of a broker's newest registration, fenced or not.
+    /// Returns the epoch of a broker's latest registration, even if the broker is fenced.
     #[must_use]
     pub fn registered_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         self.brokers.iter().find(|(known, _)| *known == broker).map(|(_, registration)| registration.epoch)
     }
 
-    /// The epoch of a broker that is registered and not fenced.
+    /// Returns a broker's epoch if the broker is registered and unfenced.
     #[must_use]
     pub fn unfenced_epoch(&self, broker: BrokerId) -> Option<BrokerEpoch> {
         let (_, registration) = self.brokers.iter().find(|(known, _)| *known == broker)?;

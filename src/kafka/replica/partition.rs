@@ -1,18 +1,19 @@
-//! A replica: its log, the high watermark as it knows it, and its role.
+//! A partition replica, which consists of a log, a high watermark and a role.
+//!
+//! A replica that has just been created or loaded from disk is idle until the metadata makes it a leader or a follower. Every
+//! change of leader comes with a new leader epoch, and the replica ignores metadata that is older than its current state.
 //!
 //! ```text
 //!            become_leader                 become_follower
 //!   Idle ───────────────────► Leader ◄──────────────────────► Follower
 //!    ▲  └──────── become_follower ─────────────────────────────▲ │
-//!    └───────────── resign (no replica here any more) ───────────┘
-//!   any ── become_offline (its disk failed) ──► Offline, for the rest of this life
+//!    └───────────── resign (no longer assigned here) ────────────┘
+//!   any ── become_offline (disk failure) ──► Offline, until the process restarts
 //! ```
 //!
-//! A new replica, or one that was loaded from disk, is idle until the metadata gives it a role.
+//! Invariant: log start offset ≤ high watermark ≤ log end offset. The leader epoch and the partition epoch never decrease.
 //!
-//! Invariant: log start offset ≤ high watermark ≤ log end offset. Leader epoch and partition epoch never decrease.
-//!
-//! Source: Kafka's `Partition` (`makeLeader`, `makeFollower`). Called by: `broker`, as it applies the metadata.
+//! Source: Kafka's `Partition` (`makeLeader`, `makeFollower`).
 
 use std::sync::Arc;
 
@@ -28,51 +29,52 @@ use tribunal_model::error::{ErrorCode, StorageError};
 use tribunal_model::event::{PartitionFacts, ReplicaFact, TruncationReason};
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch, Step, TopicPartition};
 
-/// A replica.
+/// One broker's replica of a partition.
 #[derive(Clone, Debug)]
 pub struct Partition {
     pub(super) setup: Arc<ReplicaSetup>,
     pub(super) log: PartitionLog,
     pub(super) high_watermark: Offset,
-    /// The last stable offset that [`ReplicaFact::StableOffsetHeld`](tribunal_model::event::ReplicaFact::StableOffsetHeld) has told.
+    /// The last stable offset that was most recently reported in a
+    /// [`ReplicaFact::StableOffsetHeld`](tribunal_model::event::ReplicaFact::StableOffsetHeld) event.
     pub(super) held_at: Option<Offset>,
     pub(super) epoch: Option<LeaderEpoch>,
     pub(super) partition_epoch: PartitionEpoch,
     pub(super) replicas: Vec<BrokerId>,
     pub(super) role: Role,
-    /// The requests that wait for this partition.
+    /// The delayed requests that are waiting on this partition.
     pub waiting: Waiting,
 }
 
 /// The role of a replica.
 #[derive(Clone, Debug)]
 pub enum Role {
-    /// The metadata has not given it a role.
+    /// The metadata has not assigned a role to the replica.
     Idle,
-    /// It accepts appends and serves readers.
+    /// The replica accepts appends and serves fetches.
     Leader(Leader),
-    /// It replicates the leader's log.
+    /// The replica fetches records from the leader.
     Follower(Follower),
-    /// Its disk has failed.
+    /// The replica's disk has failed.
     Offline,
 }
 
-/// What a change of role means for waiting requests.
+/// The effects of a role change on delayed requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RoleChange {
-    /// The event of the new role or epoch, if there is one: waiting fetches have to be checked again.
+    /// The event that announced a new role or epoch, if any. After such an event, delayed fetches must be rechecked.
     pub announced: Option<Step>,
-    /// It is no leader any more: waiting Produce requests cannot be completed.
+    /// Whether the replica has lost the leadership, in which case delayed Produce requests can no longer succeed.
     pub stopped_leading: bool,
-    /// The event of the high watermark, if it moved as well.
+    /// The high watermark event, if the high watermark also advanced.
     pub high_watermark: Option<Step>,
 }
 
 impl Partition {
-    /// An idle replica with this log. The high watermark is limited to the log end offset.
+    /// Creates an idle replica for `log`. The high watermark is clamped to the log's offset range.
     #[must_use]
     pub fn new(setup: Arc<ReplicaSetup>, log: PartitionLog, high_watermark: Offset) -> Self {
-        // The checkpoint of the high watermark is written at other times than the log: after a crash it may lie outside of the log
+        // The high watermark checkpoint is written independently of the log, so after a crash it may lie outside the log
         // (`UnifiedLog.updateHighWatermark`).
         let high_watermark = high_watermark.clamp(log.start_offset(), log.end_offset());
         Self {
@@ -88,12 +90,12 @@ impl Partition {
         }
     }
 
-    /// Becomes the leader, or stays it with a newer ISR.
+    /// Makes this replica the leader, or updates the ISR if it is already the leader in this epoch.
     ///
-    /// A new leader epoch is stored before the first append (KAFKA-7415), and nothing is known of the followers until they fetch.
-    /// Older metadata than what the replica knows is ignored.
+    /// A new leader persists its epoch before the first append (KAFKA-7415), and does not know the followers' offsets until they
+    /// fetch. Metadata that is older than the replica's current state is ignored.
     pub fn become_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
-        // The answer to AlterPartition also brings a partition epoch, and may arrive before the metadata record
+        // An AlterPartition response also updates the partition epoch, and that response may arrive before the metadata record
         // (`Partition.makeLeader`).
         if self.is_offline() || now.partition_epoch < self.partition_epoch {
             return RoleChange::default();
@@ -101,11 +103,12 @@ impl Partition {
         if self.epoch == Some(now.epoch) {
             return self.follow_metadata_as_leader(now, members, cx);
         }
-        assert!(self.epoch.is_none_or(|epoch| now.epoch > epoch), "a partition's leader epoch never goes back");
+        assert!(self.epoch.is_none_or(|epoch| now.epoch > epoch), "a partition's leader epoch must not decrease");
         if let Err(fault) = self.log.start_epoch(now.epoch, cx) {
             return self.become_offline(&fault, cx);
         }
-        // If epochs were skipped, other brokers may have led in between, and followers truncated their logs for them.
+        // If epochs were skipped, other brokers may have led in between, and the followers may have truncated their logs to match
+        // those leaders.
         let led_before = self.epoch.is_some_and(|before| before.next() == now.epoch);
         let before = match &self.role {
             Role::Leader(leader) => Some(leader).filter(|_| led_before),
@@ -121,15 +124,15 @@ impl Partition {
             high_watermark: self.high_watermark,
             isr: now.isr,
         });
-        // The ISR may be this leader alone: then no fetch would ever advance the high watermark.
+        // If the leader is the only ISR member, there may never be a fetch that advances the high watermark.
         let high_watermark = self.advance_high_watermark(members, cx);
         RoleChange { announced: Some(announced), stopped_leading: false, high_watermark }
     }
 
     // ANCHOR: become-follower
-    /// Becomes a follower of `now.leader`, or waits for a leader if there is none.
+    /// Makes this replica a follower of `now.leader`. If the partition has no leader, the replica waits until one is elected.
     ///
-    /// Under the old rule (`truncation = high-watermark`) a follower of a new leader first truncates its log to its own high
+    /// With the old protocol (`truncation = high-watermark`), a follower of a new leader first truncates its log to its own high
     /// watermark.
     pub fn become_follower(&mut self, now: &PartitionFacts, cx: &mut Context<'_>) -> RoleChange {
         if self.is_offline() || now.partition_epoch < self.partition_epoch {
@@ -141,9 +144,9 @@ impl Partition {
             Role::Idle | Role::Offline => (false, None),
         };
         let is_new_epoch = self.epoch != Some(now.epoch);
-        assert!(is_new_epoch || !stopped_leading, "a leader changes its role in a new epoch only");
-        // The replicas may have changed in a reassignment, so the metadata is adopted in any case. But only a new epoch restarts
-        // the fetches, even if the leader is the same (`Partition.makeFollower`).
+        assert!(is_new_epoch || !stopped_leading, "a leader can become a follower only in a new epoch");
+        // Always adopt the metadata, because a reassignment may have changed the replicas. Fetching restarts only in a new epoch,
+        // even if the leader is the same broker (`Partition.makeFollower`).
         self.adopt(now);
         if !is_new_epoch {
             return RoleChange::default();
@@ -156,7 +159,8 @@ impl Partition {
             end: self.log.end_offset(),
             high_watermark: self.high_watermark,
         });
-        // Before KIP-101 a follower truncated only when it began to follow another broker (`ReplicaManager.makeFollowers`).
+        // Before KIP-101, a follower truncated its log only when it started following a different broker
+        // (`ReplicaManager.makeFollowers`).
         let has_new_leader = now.leader.is_some() && now.leader != followed;
         if has_new_leader && self.setup.variants.truncation == Truncation::HighWatermark {
             self.truncate(self.high_watermark, TruncationReason::HighWatermark, cx);
@@ -165,9 +169,10 @@ impl Partition {
     }
     // ANCHOR_END: become-follower
 
-    /// Gives up its role: this broker is no longer among the replicas, or the topic is deleted.
+    /// Makes the replica idle, because the partition has moved to other brokers or its topic has been deleted.
     ///
-    /// The log is deleted with the replica. If the partition is assigned to this broker again, it starts with an empty log.
+    /// The log is deleted along with the replica. If the partition is later assigned to this broker again, the new replica starts
+    /// with an empty log.
     pub fn resign(&mut self, now: Option<&PartitionFacts>, cx: &mut Context<'_>) {
         let epoch = now.map(|now| now.epoch).or(self.epoch).filter(|_| !matches!(self.role, Role::Idle));
         self.role = Role::Idle;
@@ -176,14 +181,14 @@ impl Partition {
         }
     }
 
-    /// Deletes its log from the disk.
+    /// Deletes the replica's log from disk.
     pub fn delete_log(self, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        assert!(matches!(self.role, Role::Idle), "a replica resigns before its log goes");
+        assert!(matches!(self.role, Role::Idle), "a replica must resign before its log is deleted");
         self.log.delete(cx)
     }
 
-    /// Goes offline because its disk failed. The broker does the same with all other replicas in the log directory, and answers
-    /// the requests that wait here.
+    /// Takes the replica offline after a disk failure. The broker then takes the other replicas in the same log directory offline
+    /// and completes their delayed requests.
     pub fn become_offline(&mut self, fault: &StorageError, cx: &mut Context<'_>) -> RoleChange {
         if self.is_offline() {
             return RoleChange::default();
@@ -205,19 +210,19 @@ impl Partition {
         &self.log
     }
 
-    /// The high watermark as this replica knows it: all records below it are committed.
+    /// Returns this replica's high watermark. All records below the high watermark are committed.
     #[must_use]
     pub fn high_watermark(&self) -> Offset {
         self.high_watermark
     }
 
-    /// The leader epoch; `None` before its first role.
+    /// Returns the leader epoch, or `None` if the replica has not had a role yet.
     #[must_use]
     pub fn epoch(&self) -> Option<LeaderEpoch> {
         self.epoch
     }
 
-    /// The partition epoch of the newest metadata that it knows.
+    /// Returns the latest partition epoch that this replica knows.
     #[must_use]
     pub fn partition_epoch(&self) -> PartitionEpoch {
         self.partition_epoch
@@ -233,7 +238,7 @@ impl Partition {
         matches!(self.role, Role::Leader(_))
     }
 
-    /// The leader that it follows, if any.
+    /// Returns the leader that this replica is following, if any.
     #[must_use]
     pub fn followed_leader(&self) -> Option<BrokerId> {
         match &self.role {
@@ -242,9 +247,9 @@ impl Partition {
         }
     }
 
-    /// Applies a changed configuration of the broker: other rules, another `replica.lag.time.max.ms`.
+    /// Applies a change to the broker configuration, such as new variants or a new `replica.lag.time.max.ms`.
     pub fn set_setup(&mut self, setup: Arc<ReplicaSetup>) {
-        assert_eq!(setup.me, self.setup.me, "a replica is not moved");
+        assert_eq!(setup.me, self.setup.me, "a replica cannot move to another broker");
         self.setup = setup;
     }
 
@@ -253,8 +258,8 @@ impl Partition {
         self.log.set_config(config);
     }
 
-    /// The effective `min.insync.replicas`: at most the number of replicas, since KAFKA-15583. Before, a topic with a larger
-    /// value refused every request with acks=all.
+    /// Returns the effective `min.insync.replicas`, which has been capped at the replication factor since KAFKA-15583. Before that
+    /// change, a topic with a larger value rejected every request with `acks=all`.
     #[must_use]
     pub fn effective_min_isr(&self) -> usize {
         let wanted = usize::try_from(self.log.config().min_insync_replicas).unwrap_or(usize::MAX);
@@ -271,7 +276,7 @@ impl Partition {
         }
     }
 
-    /// Flushes the segments that are closed. If the disk fails, the replica goes offline.
+    /// Flushes the closed segments. If the disk fails, the replica goes offline.
     pub fn flush_closed(&mut self, cx: &mut Context<'_>) {
         if let Err(fault) = self.log.flush_closed(cx) {
             self.become_offline(&fault, cx);
@@ -283,8 +288,8 @@ impl Partition {
         matches!(self.role, Role::Offline)
     }
 
-    /// Truncates the log to `to`, and the high watermark first if it is beyond: it never exceeds the log end offset. If the log
-    /// starts after `to`, a new log starts there.
+    /// Truncates the log to `to`. Lowers the high watermark first if necessary, so that it never exceeds the log end offset. If
+    /// `to` is below the log start offset, resets the log to start at `to`.
     pub(super) fn truncate(&mut self, to: Offset, why: TruncationReason, cx: &mut Context<'_>) {
         let end = if to < self.log.start_offset() { to } else { self.log.end_if_cut_at(to) };
         self.set_learned(self.high_watermark.min(to).min(end), cx);
@@ -295,7 +300,7 @@ impl Partition {
         }
     }
 
-    /// The error to return for an error of the log. If the disk failed, the replica goes offline.
+    /// Returns the log's error code unchanged, and takes the replica offline if the code indicates a disk failure.
     pub(super) fn refuse(&mut self, code: ErrorCode, cx: &mut Context<'_>) -> ErrorCode {
         if code == ErrorCode::KafkaStorageError {
             let why = self.log.fenced_by().cloned().unwrap_or_else(|| StorageError::Io(self.partition().to_string()));
@@ -310,21 +315,22 @@ impl Partition {
         self.replicas.clone_from(&now.replicas);
     }
 
-    /// Applies metadata with the same leader and epoch, but another ISR.
+    /// Applies metadata that changes the ISR or the replicas without changing the leader epoch.
     ///
-    /// Kafka differs: if the answer to AlterPartition arrived before the metadata record of the same change, Kafka applies that
-    /// record as well, and so drops a newer proposal in flight with its maximal ISR. Here a record without news changes nothing.
+    /// Kafka differs: if the AlterPartition response arrives before the metadata record for the same change, Kafka still applies
+    /// the record, which discards any newer in-flight proposal and its maximal ISR. This implementation ignores a record whose
+    /// partition epoch it has already seen.
     fn follow_metadata_as_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
         if now.partition_epoch == self.partition_epoch {
             return RoleChange::default();
         }
         self.adopt(now);
         let Role::Leader(leader) = &mut self.role else {
-            panic!("an epoch has one leader, from its start");
+            panic!("the leader cannot change within a leader epoch");
         };
         leader.follow_replicas(self.setup.me, &now.replicas);
-        // A newer partition epoch ends a proposal in flight: it is part of this state, or the controller will refuse it as outdated
-        // (KIP-497).
+        // A newer partition epoch resolves any in-flight proposal. Either the new state includes the proposal, or the controller
+        // will reject the proposal as stale (KIP-497).
         leader.isr = Isr::committed(now.isr);
         self.emit_isr_adopted(cx);
         RoleChange { high_watermark: self.advance_high_watermark(members, cx), ..RoleChange::default() }

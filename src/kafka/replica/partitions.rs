@@ -1,9 +1,9 @@
-//! All replicas of one broker, by partition.
+//! The collection of all replicas on one broker, indexed by partition.
 //!
-//! Invariant: sorted by partition, with one replica each. Every replica is in an [`Arc`], so that cloning a broker copies
-//! pointers, and a change copies one replica.
+//! Each replica is stored in an [`Arc`], so cloning a broker copies only pointers, and a later change copies only the affected
+//! replica.
 //!
-//! Called by: `broker`.
+//! Invariant: the replicas are sorted by partition, and there is at most one replica per partition.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ pub struct Partitions {
 }
 
 impl Partitions {
-    /// The replica of a partition, if this broker has one.
+    /// Returns this broker's replica of `partition`, if there is one.
     #[must_use]
     pub fn get(&self, partition: TopicPartition) -> Option<&Partition> {
         let index = self.index_of(partition).ok()?;
@@ -31,11 +31,13 @@ impl Partitions {
 
     /// Adds a replica.
     ///
-    /// # Panics If there is one of this partition already.
+    /// # Panics
+    ///
+    /// Panics if the broker already has a replica of the same partition.
     pub fn insert(&mut self, replica: Partition) {
         let partition = replica.partition();
         match self.index_of(partition) {
-            Ok(_) => panic!("a broker holds one replica of a partition"),
+            Ok(_) => panic!("a broker can hold only one replica of a partition"),
             Err(index) => self.sorted.insert(index, (partition, Arc::new(replica))),
         }
     }
@@ -50,7 +52,7 @@ impl Partitions {
         self.sorted.iter_mut().map(|(_, replica)| Arc::make_mut(replica))
     }
 
-    /// All replicas, in the order of partitions.
+    /// Returns all replicas, sorted by partition.
     pub fn iter(&self) -> impl Iterator<Item = &Partition> {
         self.sorted.iter().map(|(_, replica)| &**replica)
     }

@@ -1,10 +1,11 @@
-//! The preferred read replica of a consumer: one in its own rack, if the leader is in another (KIP-392).
+//! Selects the preferred read replica for a consumer (KIP-392).
 //!
-//! Invariant: only members of the ISR are chosen that are alive and have the offset. The leader decides, by what it knows of its
-//! followers from their fetches.
+//! If a consumer and the leader are in different racks, the leader redirects the consumer to a follower in the consumer's rack. The
+//! leader bases this choice on the progress that the followers have reported in their fetches.
 //!
-//! Source: KIP-392, KAFKA-14372, KAFKA-15390; Kafka's `ReplicaManager.findPreferredReadReplica`,
-//! `RackAwareReplicaSelector`. Called by: `broker/fetch`.
+//! Invariant: the selected follower is alive, is in the ISR and has the requested offset.
+//!
+//! Source: KIP-392, KAFKA-14372, KAFKA-15390; Kafka's `ReplicaManager.findPreferredReadReplica`, `RackAwareReplicaSelector`.
 
 use super::Membership;
 use super::leader::FollowerProgress;
@@ -13,23 +14,25 @@ use tribunal_model::config::Rack;
 use tribunal_model::ids::{BrokerId, Offset};
 
 impl Partition {
-    /// The follower from which a consumer in `rack` should read at `offset`; `None` if it should read from the leader.
+    /// Returns the follower from which a consumer in `rack` should fetch `offset`, or `None` if the consumer should fetch from the
+    /// leader.
     #[must_use]
     pub fn preferred_read_replica(&self, rack: &Rack, offset: Offset, members: &Membership) -> Option<BrokerId> {
         let Role::Leader(leader) = &self.role else { return None };
-        // No follower is nearer, and the leader has the newest records (`RackAwareReplicaSelector`).
+        // Prefer the leader if it is in the consumer's rack, because the leader has the latest records
+        // (`RackAwareReplicaSelector`).
         if members.rack(self.setup.me) == Some(rack) {
             return None;
         }
         let is_near = |follower: &&FollowerProgress| members.rack(follower.broker) == Some(rack);
-        // A consumer of a lagging follower would lag as well, and be sent to the same one again at every refresh, because its
-        // offset stays within that follower's log (KAFKA-14372).
+        // Exclude followers outside the ISR. A consumer of a lagging follower would lag too, and every refresh would select the
+        // same follower again, because the consumer's offset stays within that follower's log (KAFKA-14372).
         let may_serve = |follower: &&FollowerProgress| {
             let holds = follower.log_start <= offset && follower.end.is_some_and(|end| end >= offset);
             holds && leader.isr.committed.contains(follower.broker) && members.is_alive(follower.broker)
         };
         let near = leader.followers.iter().filter(is_near).filter(may_serve);
-        // The order of `ReplicaView.comparator`. The broker id makes the choice unique.
+        // Use the same ordering as `ReplicaView.comparator`, with the broker ID as the tiebreaker.
         let best = near.max_by_key(|follower| (follower.end, follower.caught_up_at, follower.broker));
         best.map(|follower| follower.broker)
     }

@@ -1,16 +1,18 @@
-//! Requests that wait: a Produce with acks=all for the high watermark, a Fetch for records, a DeleteRecords for the followers'
-//! log start offsets. Each waits until it is satisfied or times out.
+//! The purgatory, which holds delayed requests until they can be completed or time out.
 //!
-//! An append completes the followers' fetches of its partition. An advance of the high watermark completes Produce requests and
-//! the consumers' fetches, but not those of followers: a follower without new records gets no answer just because the high
-//! watermark advanced (KAFKA-9952). A change of role completes all.
+//! A Produce request with `acks=all` waits for the high watermark, a Fetch request waits for records, and a DeleteRecords request
+//! waits for the followers to advance their log start offsets.
 //!
-//! Each partition has lists of the waiting requests ([`Waiting`]); the requests themselves are here. Both are updated together.
+//! An append completes the follower fetches for its partition. An advance of the high watermark completes Produce requests and
+//! consumer fetches. Follower fetches keep waiting in that case, so a follower learns the new high watermark only when records
+//! arrive or its fetch times out (KAFKA-9952). A role change completes requests of every kind.
 //!
-//! Invariant: a waiting request is in the list of every partition that it waits for, and is answered once.
+//! The purgatory stores the requests, and each partition stores lists of their IDs ([`Waiting`]). The requests and the lists are
+//! always updated together.
 //!
-//! Source: Kafka's `DelayedProduce`, `DelayedFetch`, `DelayedDeleteRecords`. Called by: `broker/produce`, `broker/fetch`,
-//! `broker/delete_records`, `broker/release`.
+//! Invariant: a delayed request is listed in every partition that it is waiting on, and gets exactly one response.
+//!
+//! Source: Kafka's `DelayedProduce`, `DelayedFetch`, `DelayedDeleteRecords`.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -24,50 +26,50 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::time::{Duration, Instant, Timers, Trail};
 
-/// Identifies a waiting request of a broker, in the order of arrival.
+/// The ID of a delayed request on a broker. IDs are assigned in arrival order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ParkedId(u64);
 
-/// The requests that wait for one partition.
+/// The delayed requests that are waiting on one partition.
 #[derive(Clone, Debug, Default)]
 pub struct Waiting {
-    /// Followers' fetches, which wait for an append.
+    /// The follower fetches that are waiting for an append.
     pub followers: Vec<ParkedId>,
-    /// Consumers' fetches, which wait for the high watermark to advance.
+    /// The consumer fetches that are waiting for the high watermark to advance.
     pub consumers: Vec<ParkedId>,
-    /// Produce requests, which wait for the high watermark to reach an offset.
+    /// The Produce requests that are waiting for the high watermark to reach an offset.
     pub produces: Vec<ParkedId>,
-    /// DeleteRecords requests, which wait for the low watermark to reach an offset.
+    /// The DeleteRecords requests that are waiting for the low watermark to reach an offset.
     pub deletes: Vec<ParkedId>,
 }
 
 impl Waiting {
-    /// All waiting fetches.
+    /// Returns all delayed fetches, from both followers and consumers.
     pub fn fetches(&self) -> Vec<ParkedId> {
         self.followers.iter().chain(&self.consumers).copied().collect()
     }
 }
 
-/// A Fetch that found fewer than `fetch.min.bytes`.
+/// A Fetch request that is waiting because fewer than `fetch.min.bytes` bytes were available.
 #[derive(Clone, Debug)]
 pub struct ParkedFetch {
     pub reply_to: ReplyTo,
     pub request: FetchRequest,
 }
 
-/// A Produce with acks=all whose records are appended but not committed; or markers of transactions.
+/// A Produce request with `acks=all` or a WriteTxnMarkers request whose records have been appended but not yet committed.
 #[derive(Clone, Debug)]
 pub struct ParkedProduce {
     pub reply_to: ReplyTo,
-    /// The request was WriteTxnMarkers.
+    /// Whether the request is a WriteTxnMarkers request.
     pub is_markers: bool,
-    /// The answer so far: for a partition that still waits, the answer in case of success.
+    /// The response so far. For a pending partition, the entry holds the result to return on success.
     pub answer: Vec<ProducedPartition>,
     pub open: Vec<OpenProduce>,
 }
 
 impl ParkedProduce {
-    /// The answer of the request's own type.
+    /// Builds the Produce or WriteTxnMarkers response, depending on the request type.
     #[must_use]
     pub fn into_response(self) -> Response {
         if self.is_markers {
@@ -80,35 +82,35 @@ impl ParkedProduce {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenProduce {
-    /// Its place in the answer.
+    /// The index of the partition's entry in the response.
     pub place: usize,
     pub partition: TopicPartition,
     /// The offset of the batch's last record.
     pub last: Offset,
 }
 
-/// A DeleteRecords that the leader has done, but not all followers.
+/// A DeleteRecords request that the leader has applied but some followers have not.
 #[derive(Clone, Debug)]
 pub struct ParkedDelete {
     pub reply_to: ReplyTo,
-    /// The answer so far.
+    /// The response so far.
     pub answer: Vec<(NamedPartition, Result<Offset, ErrorCode>)>,
     pub open: Vec<OpenDelete>,
-    /// The partitions that have it in their lists.
+    /// The partitions that list this request as waiting.
     pub waited: Vec<TopicPartition>,
 }
 
-/// A partition whose records are still on some replica.
+/// A partition in which some replica has not yet deleted the requested records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OpenDelete {
-    /// Its place in the answer.
+    /// The index of the partition's entry in the response.
     pub place: usize,
     pub partition: TopicPartition,
-    /// The log start offset that all replicas have to reach.
+    /// The log start offset that all replicas must reach.
     pub until: Offset,
 }
 
-/// The waiting requests of one broker.
+/// The delayed requests of one broker.
 #[derive(Clone, Debug, Default)]
 pub struct Purgatory {
     next: u64,
@@ -121,22 +123,22 @@ pub struct Purgatory {
 /// A request that has timed out.
 #[derive(Clone, Debug)]
 pub enum Expired {
-    /// To be answered with the records there are.
+    /// A Fetch request, which is completed with the available records.
     Fetch(ParkedFetch),
-    /// What is still open is answered with REQUEST_TIMED_OUT.
+    /// A Produce request, whose pending partitions fail with REQUEST_TIMED_OUT.
     Produce(ParkedProduce),
-    /// What is still open is answered with REQUEST_TIMED_OUT.
+    /// A DeleteRecords request, whose pending partitions fail with REQUEST_TIMED_OUT.
     Delete(ParkedDelete),
 }
 
 impl Purgatory {
-    /// Adds a fetch, for at most its `max_wait`.
+    /// Delays a Fetch request for at most its `max_wait`.
     pub fn park_fetch(&mut self, fetch: ParkedFetch, partitions: &mut Partitions, cx: &Context<'_>) {
         let id = self.park_until(fetch.request.max_wait, cx);
         let is_replica = fetch.request.replica.is_some();
         for item in &fetch.request.partitions {
             if let Some(replica) = partitions.get_mut(item.partition) {
-                // Two lists, because an advance of the high watermark concerns consumers only (KAFKA-9952).
+                // Keep separate lists, because an advance of the high watermark completes only consumer fetches (KAFKA-9952).
                 let list = if is_replica { &mut replica.waiting.followers } else { &mut replica.waiting.consumers };
                 list.push(id);
             }
@@ -144,17 +146,17 @@ impl Purgatory {
         self.fetches.insert(id, Arc::new(fetch));
     }
 
-    /// Adds a Produce, for at most its timeout.
+    /// Delays a Produce request for at most `timeout`.
     pub fn park_produce(&mut self, produce: ParkedProduce, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
         let id = self.park_until(timeout, cx);
         for open in &produce.open {
-            let replica = partitions.get_mut(open.partition).expect("this replica was appended to in this turn");
+            let replica = partitions.get_mut(open.partition).expect("the replica was just appended to");
             replica.waiting.produces.push(id);
         }
         self.produces.insert(id, Arc::new(produce));
     }
 
-    /// Adds a DeleteRecords, for at most its timeout.
+    /// Delays a DeleteRecords request for at most `timeout`.
     pub fn park_delete(&mut self, delete: ParkedDelete, timeout: Duration, partitions: &mut Partitions, cx: &Context<'_>) {
         let id = self.park_until(timeout, cx);
         for partition in &delete.waited {
@@ -169,7 +171,7 @@ impl Purgatory {
         self.deletes.get_mut(&id).map(Arc::make_mut)
     }
 
-    /// Removes a DeleteRecords, to answer it.
+    /// Removes and returns a delayed DeleteRecords request.
     pub fn take_delete(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedDelete> {
         let delete = Arc::unwrap_or_clone(self.deletes.remove(&id)?);
         self.timers.cancel(id);
@@ -190,7 +192,7 @@ impl Purgatory {
         self.produces.get_mut(&id).map(Arc::make_mut)
     }
 
-    /// Removes a fetch, to answer it.
+    /// Removes and returns a delayed Fetch request.
     pub fn take_fetch(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedFetch> {
         let fetch = Arc::unwrap_or_clone(self.fetches.remove(&id)?);
         self.timers.cancel(id);
@@ -204,7 +206,7 @@ impl Purgatory {
         Some(fetch)
     }
 
-    /// Removes a Produce, to answer it.
+    /// Removes and returns a delayed Produce request.
     pub fn take_produce(&mut self, id: ParkedId, partitions: &mut Partitions) -> Option<ParkedProduce> {
         let produce = Arc::unwrap_or_clone(self.produces.remove(&id)?);
         self.timers.cancel(id);
@@ -216,16 +218,16 @@ impl Purgatory {
         Some(produce)
     }
 
-    /// Removes the next request that has timed out, and returns it with its cause.
+    /// Removes the next request that has timed out and returns it with the trail of events that caused it.
     pub fn pop_expired(&mut self, now: Instant, partitions: &mut Partitions) -> Option<(Expired, Trail)> {
         let (id, trail) = self.timers.pop_due(now)?;
         let fetch = self.take_fetch(id, partitions).map(Expired::Fetch);
         let expired = fetch.or_else(|| self.take_produce(id, partitions).map(Expired::Produce));
         let expired = expired.or_else(|| self.take_delete(id, partitions).map(Expired::Delete));
-        Some((expired.expect("a request with a timer is waiting"), trail))
+        Some((expired.expect("every timer belongs to a delayed request"), trail))
     }
 
-    /// When the next request times out.
+    /// Returns the time at which the next request times out.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
@@ -249,7 +251,7 @@ impl Purgatory {
     }
 }
 
-/// Removes a request from a list by binary search, because thousands of readers may wait for one partition.
+/// Removes a request from a list. Uses binary search, because thousands of consumers may be waiting on one partition.
 fn unpark(list: &mut Vec<ParkedId>, id: ParkedId) {
     let (first, end) = (list.partition_point(|parked| *parked < id), list.partition_point(|parked| *parked <= id));
     list.drain(first..end);

@@ -1,12 +1,14 @@
-//! Reading from a replica, and fencing of readers with another leader epoch.
+//! Serves reads and offset lookups from a replica.
 //!
-//! Invariant: a consumer never sees an offset at or above the high watermark. A reader whose log diverges from this one gets the
-//! point of divergence instead of batches. With `epoch-fencing = off` no epochs are compared, neither here nor in the reader's
-//! log.
+//! A request can include the leader epoch that the client expects, and the replica rejects the request if that epoch differs from
+//! its own (KIP-320). A fetch can also include the epoch of the last fetched record. If that epoch shows that the client's log has
+//! diverged, the replica returns the divergence point instead of records. With `epoch-fencing = off`, the replica skips both
+//! checks.
+//!
+//! Invariant: a consumer never receives an offset at or above the high watermark.
 //!
 //! Source: KIP-101, KIP-207, KIP-279, KIP-320, KIP-392, KIP-595; Kafka's `Partition.fetchRecords`, `fetchOffsetForTimestamp`,
-//! `lastOffsetForLeaderEpoch`, `checkCurrentLeaderEpoch`. Called by: `broker/fetch`, `broker/list_offsets`,
-//! `broker/offset_for_leader_epoch`.
+//! `lastOffsetForLeaderEpoch`, `checkCurrentLeaderEpoch`.
 
 use std::cmp::Ordering;
 
@@ -23,17 +25,17 @@ use tribunal_model::protocol::{DivergingEpoch, FetchPartition, OffsetSpec};
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::Timestamp;
 
-/// The kind of reader, which decides from which replica and how far it may read.
+/// The kind of client that is fetching, which determines the replicas that it may read from and how far it may read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
-    /// From the leader, up to the high watermark.
+    /// A consumer that reads from the leader, up to the high watermark.
     ///
-    /// Kafka differs: a consumer without a rack may also read from a follower there. Only clients that do not know leader epochs
-    /// ever do.
+    /// Kafka differs: Kafka also lets a consumer without a rack read from a follower. In practice, only clients that do not support
+    /// leader epochs do so.
     Consumer,
-    /// From any replica, up to the high watermark as it knows it (KIP-392).
+    /// A consumer that may read from any replica, up to that replica's high watermark (KIP-392).
     ConsumerWithRack,
-    /// From the leader, up to the log end.
+    /// A follower, which reads from the leader up to the log end offset.
     Replica,
 }
 
@@ -42,33 +44,33 @@ pub enum Reader {
 pub struct Found {
     /// Whole batches in offset order.
     pub batches: Vec<Bytes>,
-    /// The high watermark at the time of the read, before this fetch counts as an acknowledgement.
+    /// The high watermark at the time of the read, before this fetch is counted as an acknowledgment.
     pub high_watermark: Offset,
     pub log_start_offset: Offset,
-    /// Where the reader's log diverges from this one.
+    /// The point at which the client's log diverges from this log, if any.
     pub diverging: Option<DivergingEpoch>,
-    /// The replica to read from instead.
+    /// The replica that the consumer should fetch from instead, if any.
     pub preferred: Option<BrokerId>,
-    /// With `read_committed`: the aborted transactions among the batches.
+    /// The aborted transactions that overlap the returned batches. The list is filled only for `read_committed` consumers.
     pub aborted: Vec<(ProducerId, Offset)>,
 }
 
-/// An offset found by ListOffsets.
+/// The result of a ListOffsets lookup.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Listed {
-    /// The offset; `None` if no record is as new as the timestamp.
+    /// The offset that was found, or `None` if no record is at or after the requested timestamp.
     pub offset: Option<Offset>,
-    /// The timestamp of the record found by timestamp.
+    /// The timestamp of the matching record, for a lookup by timestamp.
     pub timestamp: Option<Timestamp>,
-    /// The epoch of the record, or of the end.
+    /// The leader epoch of the matching record, or the latest epoch for a lookup of an end offset.
     pub epoch: Option<LeaderEpoch>,
 }
 
 impl Partition {
-    /// The leader state, if this replica leads in `leader_epoch`, the epoch that the client knows.
+    /// Returns the leader state if this replica is the leader in `leader_epoch`, which is the epoch that the client expects.
     ///
-    /// Errors: FENCED_LEADER_EPOCH for an older epoch, UNKNOWN_LEADER_EPOCH for a newer one (KIP-320), unless `epoch-fencing =
-    /// off`; NOT_LEADER_OR_FOLLOWER; KAFKA_STORAGE_ERROR.
+    /// Unless `epoch-fencing = off`, returns FENCED_LEADER_EPOCH if the client's epoch is older and UNKNOWN_LEADER_EPOCH if it is
+    /// newer (KIP-320). Returns NOT_LEADER_OR_FOLLOWER if this replica is not the leader, and KAFKA_STORAGE_ERROR if it is offline.
     pub fn leading(&self, leader_epoch: Option<LeaderEpoch>) -> Result<&Leader, ErrorCode> {
         self.check_epoch(leader_epoch)?;
         match &self.role {
@@ -77,7 +79,7 @@ impl Partition {
         }
     }
 
-    /// Whether this replica may serve the reader. Errors: as [`Partition::leading`].
+    /// Checks whether this replica may serve the given kind of client. Returns the same errors as [`Partition::leading`].
     pub fn check_reader(&self, leader_epoch: Option<LeaderEpoch>, reader: Reader) -> Result<(), ErrorCode> {
         match reader {
             Reader::Consumer | Reader::Replica => self.leading(leader_epoch).map(|_| ()),
@@ -88,23 +90,23 @@ impl Partition {
     fn check_epoch(&self, leader_epoch: Option<LeaderEpoch>) -> Result<(), ErrorCode> {
         let epoch = match (&self.role, self.epoch) {
             (Role::Offline, _) => return Err(ErrorCode::KafkaStorageError),
-            // Not UNKNOWN_TOPIC_OR_PARTITION: the client should refresh its metadata and find the leader, as after a move of the
-            // partition.
+            // Return NOT_LEADER_OR_FOLLOWER rather than UNKNOWN_TOPIC_OR_PARTITION, so that the client refreshes its metadata and
+            // finds the leader, as it would after a reassignment.
             (Role::Idle, _) | (_, None) => return Err(ErrorCode::NotLeaderOrFollower),
             (Role::Leader(_) | Role::Follower(_), Some(epoch)) => epoch,
         };
-        // A client without an epoch is accepted: it is older than KIP-320, or has no metadata with epochs.
+        // Accept a request without an epoch, because the client predates KIP-320 or has no epochs in its metadata.
         let leader_epoch = leader_epoch.filter(|_| self.setup.is_fencing());
         match leader_epoch.map_or(Ordering::Equal, |leader_epoch| leader_epoch.cmp(&epoch)) {
-            // The client has outdated metadata and has to refresh it.
+            // The client has stale metadata and must refresh it.
             Ordering::Less => Err(ErrorCode::FencedLeaderEpoch),
-            // This broker has outdated metadata. The client retries until the broker has read the newer epoch.
+            // This broker has stale metadata. The client retries until the broker has learned the newer epoch.
             Ordering::Greater => Err(ErrorCode::UnknownLeaderEpoch),
             Ordering::Equal => Ok(()),
         }
     }
 
-    /// The offset (exclusive) up to which this reader may read.
+    /// Returns the offset (exclusive) up to which the given kind of client may read.
     #[must_use]
     pub fn readable_end(&self, reader: Reader) -> Offset {
         match reader {
@@ -113,13 +115,13 @@ impl Partition {
         }
     }
 
-    /// The end of the committed transactions: how far a consumer with `read_committed` may read.
+    /// Returns the last stable offset, which is the offset (exclusive) up to which a `read_committed` consumer may read.
     #[must_use]
     pub fn last_stable_offset(&self) -> Offset {
         self.log.last_stable_offset(self.high_watermark)
     }
 
-    /// Tells where an open transaction holds back readers, when that has changed.
+    /// Emits an event when an open transaction holds the last stable offset at a new position below the high watermark.
     pub(super) fn tell_stable_offset(&mut self, cx: &mut Context<'_>) {
         let stable = self.last_stable_offset();
         if self.is_leader() && stable != self.high_watermark && self.held_at != Some(stable) {
@@ -128,7 +130,8 @@ impl Partition {
         }
     }
 
-    /// As [`Partition::read`], up to the last stable offset, with the aborted transactions in what was read.
+    /// Like [`Partition::read`], but stops at the last stable offset and also returns the aborted transactions that overlap the
+    /// batches.
     ///
     /// Source: KIP-98; `UnifiedLog.read` with `FetchIsolation.TXN_COMMITTED`.
     pub fn read_committed(
@@ -142,14 +145,16 @@ impl Partition {
         let last = found.batches.last().and_then(|batch| BatchHeader::parse(batch).ok()).map(|header| header.last_offset());
         let aborted = last.map(|last| self.log.aborted_transactions(item.fetch_offset, last.next())).unwrap_or_default();
         let wrong = crate::log::misreported(&found.batches, &aborted);
-        assert_eq!(wrong, None, "the aborted transactions of a fetch answer are those that the log's markers abort");
+        assert_eq!(wrong, None, "the aborted transactions in a fetch response must match the abort markers in the log");
         Ok(Found { aborted, ..found })
     }
 
     // ANCHOR: read
-    /// Reads batches from `item.fetch_offset` on, at most `max_bytes`, but at least one whole batch.
+    /// Reads batches starting at `item.fetch_offset`. Returns at most `max_bytes` bytes, except that the first batch is returned
+    /// regardless of its size.
     ///
-    /// Errors: as [`Partition::check_reader`]; OFFSET_OUT_OF_RANGE outside the log; KAFKA_STORAGE_ERROR.
+    /// Returns OFFSET_OUT_OF_RANGE if the fetch offset is outside the log, KAFKA_STORAGE_ERROR if the disk fails, or any error from
+    /// [`Partition::check_reader`].
     pub fn read(&self, item: &FetchPartition, reader: Reader, max_bytes: u32, cx: &mut Context<'_>) -> Result<Found, ErrorCode> {
         self.read_below(self.readable_end(reader), item, reader, max_bytes, cx)
     }
@@ -165,15 +170,16 @@ impl Partition {
         self.check_reader(item.current_leader_epoch, reader)?;
         let found = Found { high_watermark: self.high_watermark, log_start_offset: self.log.start_offset(), ..Found::default() };
         let (from, log_end) = (item.fetch_offset, self.log.end_offset());
-        // Before the epochs are compared: a position of divergence below the log start offset would be of no use to the reader
-        // (KAFKA-12996).
+        // Check the log start offset before comparing epochs, because a divergence point below that offset would be useless to the
+        // client (KAFKA-12996).
         if from < found.log_start_offset {
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        // Before the check of the log end: a reader whose log is longer has diverged, and has to learn where.
+        // Compare epochs before checking the log end offset, because a client with a longer log has diverged and needs the
+        // divergence point.
         if let Some(leader_epoch) = item.last_fetched_epoch.filter(|_| self.setup.is_fencing()) {
             let shared = self.shared_epoch(leader_epoch).ok_or(ErrorCode::OffsetOutOfRange)?;
-            // The reader has records of an epoch that this log lacks, or more records of the shared epoch than this log has.
+            // The client has records from an epoch that this log lacks, or has more records in the shared epoch than this log has.
             if shared.epoch < leader_epoch || shared.end_offset < from {
                 return Ok(Found { diverging: Some(shared), ..found });
             }
@@ -181,8 +187,8 @@ impl Partition {
         if from > log_end {
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        // The reader may be ahead of the high watermark without an error: it has read from another replica or from the former
-        // leader, whose high watermark was higher (KIP-392). It waits, and keeps its position.
+        // A consumer can legitimately be ahead of the high watermark if it last read from another replica or a former leader with a
+        // higher high watermark (KIP-392). Return no records, so that the consumer keeps its position and waits.
         if from >= end {
             return Ok(found);
         }
@@ -190,10 +196,10 @@ impl Partition {
     }
     // ANCHOR_END: read
 
-    /// Finds an offset by timestamp or position, for a consumer or a replica.
+    /// Looks up an offset by timestamp or by position, for a consumer or a follower.
     ///
-    /// Errors: as [`Partition::leading`]; OFFSET_NOT_AVAILABLE while the high watermark of a new leader is below the start of its
-    /// epoch: an answer could be lower than what others have already read (KIP-207).
+    /// Returns OFFSET_NOT_AVAILABLE while a new leader's high watermark is below the start of its epoch, because the result could
+    /// be lower than an offset that consumers have already read (KIP-207). Also returns the errors of [`Partition::leading`].
     pub fn list_offset(
         &self,
         leader_epoch: Option<LeaderEpoch>,
@@ -202,7 +208,8 @@ impl Partition {
     ) -> Result<Listed, ErrorCode> {
         let is_lagging = self.leading(leader_epoch)?.epoch_start > self.high_watermark;
         match spec {
-            // The log start offset needs no high watermark: the deletion that advanced it was of committed records.
+            // The log start offset is safe to return even if the high watermark lags, because only committed records are ever
+            // deleted.
             OffsetSpec::Earliest => {
                 let start = self.log.start_offset();
                 Ok(Listed { offset: Some(start), timestamp: None, epoch: self.log.epochs().epoch_at(start) })
@@ -222,7 +229,7 @@ impl Partition {
                 let is_stable = matches!(spec, OffsetSpec::StableTimestamp(_));
                 let end = if is_stable { self.last_stable_offset() } else { self.high_watermark };
                 let found = self.log.offset_for_timestamp(at, cx).map_err(|_| ErrorCode::KafkaStorageError)?;
-                // A consumer must not learn an offset yet that it may not read.
+                // Do not reveal an offset that the consumer is not yet allowed to read.
                 match found.filter(|(offset, ..)| *offset < end) {
                     Some((offset, timestamp, epoch)) => {
                         Ok(Listed { offset: Some(offset), timestamp: Some(timestamp), epoch: Some(epoch) })
@@ -234,8 +241,9 @@ impl Partition {
         }
     }
 
-    /// The answer to OffsetForLeaderEpoch: [`Partition::shared_epoch`]. Under `truncation = kip-101` it is the start of the first
-    /// larger epoch, whether or not this log ever had the epoch in question.
+    /// Computes the result of an OffsetForLeaderEpoch request, normally with [`Partition::shared_epoch`]. With
+    /// `truncation = kip-101`, returns the start offset of the first larger epoch, even if this log never contained the requested
+    /// epoch.
     ///
     /// Source: KIP-101; Kafka 1.1's `LeaderEpochFileCache.endOffsetFor`.
     #[must_use]
@@ -243,11 +251,12 @@ impl Partition {
         match self.setup.variants.truncation {
             Truncation::Kip101 => {
                 let entries = self.log.epochs().entries();
-                // The present epoch has not ended, so its end is that of the log.
+                // The current epoch is still open, so it ends at the log end offset.
                 if self.log.latest_epoch() == Some(leader_epoch) {
                     return Some(DivergingEpoch { epoch: leader_epoch, end_offset: self.log.end_offset() });
                 }
-                // Then the answer is undefined, and the follower truncates to its own high watermark.
+                // The result is undefined for an epoch that is older than every epoch in the log, so the follower truncates to its
+                // own high watermark.
                 let is_older_than_all = entries.first().is_none_or(|oldest| leader_epoch < oldest.epoch);
                 let larger = entries.iter().find(|entry| entry.epoch > leader_epoch).filter(|_| !is_older_than_all);
                 larger.map(|entry| DivergingEpoch { epoch: leader_epoch, end_offset: entry.start })
@@ -256,15 +265,16 @@ impl Partition {
         }
     }
 
-    /// The largest epoch in this log that is not larger than `leader_epoch`, and its end offset (KIP-279).
+    /// Returns the largest epoch in this log that does not exceed `leader_epoch`, together with its end offset (KIP-279).
     ///
-    /// An epoch older than all of this log "ends" at the log start offset: none of its records are here any more.
+    /// An epoch that is older than every epoch in this log is reported as ending at the log start offset, because none of its
+    /// records remain.
     fn shared_epoch(&self, leader_epoch: LeaderEpoch) -> Option<DivergingEpoch> {
         let known = self.end_offset_for_epoch(leader_epoch);
         known.map(|(epoch, end_offset)| DivergingEpoch { epoch, end_offset })
     }
 
-    /// The end offset of an epoch in this log, by the rule in force.
+    /// Looks up the end offset of an epoch in this log, using the configured rule.
     pub(super) fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
         (self.setup.rules.end_offset_for)(self.log.epochs().entries(), epoch, self.log.end_offset())
     }
