@@ -1,10 +1,12 @@
-//! AlterPartition requests: ISR proposals are collected, sent with one request in flight, and repeated until they are answered.
+//! Sends ISR change proposals to the controller in AlterPartition requests.
 //!
-//! Invariant: a proposal is sent as long as its partition waits for the answer, and no longer. Each partition has at most one
-//! proposal here.
+//! A leader cannot change the ISR by itself, so it proposes each change to the controller. The broker collects the proposals of all
+//! its partitions, keeps at most one request in flight, and resends each proposal until the controller responds.
 //!
-//! Source: KIP-497, KIP-903; Kafka's `DefaultAlterPartitionManager`. Called by: `fetch` (expansion), `upkeep` (shrinking),
-//! [`Broker`].
+//! Invariant: a proposal is resent only for as long as its partition is waiting for the response. Each partition has at most one
+//! queued proposal.
+//!
+//! Source: KIP-497, KIP-903; Kafka's `DefaultAlterPartitionManager`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -17,10 +19,10 @@ use tribunal_model::ids::{CorrelationId, ProcessId, TopicPartition};
 use tribunal_model::protocol::{AlterPartitionRequest, AlterPartitionResponse, Response};
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// The wait after a failed request. A constant in Kafka, too.
+/// The backoff after a failed request. Kafka also hard-codes this value.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
-/// The unanswered proposals.
+/// The ISR proposals that are waiting for a response from the controller.
 #[derive(Clone, Debug, Default)]
 pub struct AlterPartitions {
     unsent: SortedMap<TopicPartition, Proposal>,
@@ -38,27 +40,27 @@ struct InFlightProposals {
 }
 
 impl AlterPartitions {
-    /// When to retry, or to time out.
+    /// Returns the time of the next retry or request timeout.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let give_up = self.in_flight.as_ref().map(|sent| sent.deadline);
         give_up.or(self.retry.map(|(at, _)| at))
     }
 
-    /// The request in flight was lost: its outcome is unknown, and it has to be sent again.
+    /// Requeues the proposals of a lost request, because their outcome is unknown.
     fn requeue_in_flight(&mut self) {
         for proposal in self.in_flight.take().map(|sent| sent.proposals).unwrap_or_default() {
-            // A newer proposal for the same partition replaces the lost one.
+            // A newer proposal for the same partition takes precedence over the lost proposal.
             self.unsent.entry(proposal.partition).or_insert(proposal);
         }
     }
 }
 
 impl Broker {
-    /// Sends a proposal as soon as no request is in flight.
+    /// Queues a proposal and sends it as soon as no other request is in flight.
     pub(super) fn submit_proposal(&mut self, proposal: Proposal, cx: &mut Context<'_>) {
         self.alter_partitions.unsent.insert(proposal.partition, proposal);
-        // During a back-off the proposal goes with the next attempt.
+        // During a backoff, the proposal waits for the next attempt.
         if self.alter_partitions.retry.is_none() {
             self.send_proposals(cx);
         }
@@ -69,7 +71,8 @@ impl Broker {
         if let Some(sent) = self.alter_partitions.in_flight.as_ref().filter(|sent| sent.deadline <= now) {
             let (to, trail) = (sent.to, sent.trail);
             cx.resume(trail);
-            // A timeout closes the connection, with all requests on it (`NetworkClient.handleTimedOutRequests`).
+            // A timeout closes the connection, which fails all requests on that connection
+            // (`NetworkClient.handleTimedOutRequests`).
             cx.close(to, Purpose::ToController);
             self.handle_controller_disconnect(cx);
         }
@@ -80,11 +83,12 @@ impl Broker {
         }
     }
 
-    /// Handles the answers on the connection to the controller: to proposals and to forwarded requests.
+    /// Handles a response from the controller to an ISR proposal, a producer ID allocation, a topic creation or a forwarded
+    /// request.
     pub(super) fn handle_controller_response(&mut self, correlation: CorrelationId, response: Response, cx: &mut Context<'_>) {
         match response {
             Response::AlterPartition(answer) => {
-                // An answer to a request that has timed out does not count: its proposals were sent again.
+                // Ignore the response to a request that has timed out, because its proposals have been resent.
                 let is_ours = self.alter_partitions.in_flight.as_ref().is_some_and(|sent| sent.correlation == correlation);
                 if is_ours {
                     self.handle_alter_partition_answer(&answer, cx);
@@ -107,18 +111,18 @@ impl Broker {
     }
 
     fn handle_alter_partition_answer(&mut self, answer: &AlterPartitionResponse, cx: &mut Context<'_>) {
-        // An error of the whole request (NOT_CONTROLLER, STALE_BROKER_EPOCH) means that no proposal was looked at.
+        // A top-level error (NOT_CONTROLLER, STALE_BROKER_EPOCH) means that the controller did not process any proposal.
         if answer.error.is_some() {
             self.alter_partitions.requeue_in_flight();
             self.retry_proposals_later(cx);
             return;
         }
-        let sent = self.alter_partitions.in_flight.take().expect("the answer belongs to the request in flight");
+        let sent = self.alter_partitions.in_flight.take().expect("the response belongs to the in-flight request");
         for proposal in sent.proposals {
             let answered = answer.partitions.iter().find(|answered| answered.partition == proposal.partition);
             match answered {
                 Some(answered) => self.handle_proposal_answer(proposal, answered.result, cx),
-                // Without an answer for this partition the outcome is unknown.
+                // The response omits this partition, so the outcome is unknown.
                 None => {
                     self.alter_partitions.unsent.entry(proposal.partition).or_insert(proposal);
                 }
@@ -144,12 +148,13 @@ impl Broker {
         }
     }
 
-    /// Sends all proposals, unless a request is in flight. Drops those that their partitions no longer wait for.
+    /// Sends all queued proposals unless a request is in flight. Discards the proposals that their partitions are no longer waiting
+    /// for.
     fn send_proposals(&mut self, cx: &mut Context<'_>) {
         if self.alter_partitions.in_flight.is_some() {
             return;
         }
-        // A new leader epoch ends a proposal, so its partition no longer waits for it. The controller would reject it.
+        // A new leader epoch cancels a pending proposal, which the controller would reject anyway.
         let partitions = &self.core.partitions;
         self.alter_partitions
             .unsent

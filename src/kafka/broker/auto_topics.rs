@@ -1,20 +1,22 @@
-//! Topics that are created on demand: `__consumer_offsets` for the first group, `__transaction_state` for the first transactional
-//! producer, any other for the first Metadata request that
-//! allows it (`allow.auto.create.topics` on the client, `auto.create.topics.enable` here).
+//! Creates topics automatically when clients first need them.
 //!
-//! The client gets UNKNOWN_TOPIC_OR_PARTITION and retries; the controller's answer is not passed on. So if a topic cannot be
-//! created (because it would have more replicas than there are brokers, for example), the client retries until it times out.
+//! The broker asks the controller to create `__consumer_offsets` for the first consumer group, and `__transaction_state` for the
+//! first transactional producer. Any other topic is created for the first Metadata request that names it, provided that the client
+//! sets `allow.auto.create.topics` and the broker sets `auto.create.topics.enable`.
 //!
-//! Invariant: this broker has at most one request in flight for a topic. Several brokers may request the same one; the controller
-//! creates it once.
+//! The client receives UNKNOWN_TOPIC_OR_PARTITION and retries, and it never sees the controller's response. If the topic cannot be
+//! created, for example because its replication factor exceeds the number of brokers, the client keeps retrying until it times out.
 //!
-//! Source: Kafka's `AutoTopicCreationManager`. Called by: `metadata`, `groups`; `alter_partition`, which receives the
-//! controller's answers.
+//! Invariant: this broker has at most one request in flight per topic. Several brokers may request the same topic, but the
+//! controller creates the topic only once.
 //!
-//! Kafka differs: if the connection is lost, the request is repeated for a minute there; here it is dropped, and the next
-//! client's request sends a new one.
+//! Source: Kafka's `AutoTopicCreationManager`.
 //!
-//! Not modelled: quotas for the creation of topics; `__share_group_state`, which is created like any other.
+//! Kafka differs: if the connection is lost, Kafka retries the request for one minute. This broker drops the request, and the next
+//! client request triggers another attempt.
+//!
+//! Not modeled: topic creation quotas, and the special configuration of `__share_group_state`, which is created like any other
+//! topic.
 
 use super::Broker;
 use tribunal_model::context::Context;
@@ -23,7 +25,7 @@ use tribunal_model::ids::CorrelationId;
 use tribunal_model::protocol::{CreateTopicsRequest, NewTopic};
 use tribunal_model::time::Instant;
 
-/// The topics that were requested from the controller, without an answer yet.
+/// The topic creation requests that are waiting for a response from the controller.
 #[derive(Clone, Debug, Default)]
 pub struct AutoTopics {
     in_flight: Vec<TopicRequest>,
@@ -33,7 +35,7 @@ pub struct AutoTopics {
 struct TopicRequest {
     topics: Vec<String>,
     correlation: CorrelationId,
-    /// When it times out.
+    /// The time at which the request times out.
     until: Instant,
 }
 
@@ -44,12 +46,13 @@ impl AutoTopics {
 }
 
 impl Broker {
-    /// Requests these topics from the controller, except those for which a request is in flight. The clients retry.
+    /// Asks the controller to create the given topics, skipping any topic that has a request in flight. Clients retry until the
+    /// topics exist.
     pub(super) fn create_topics_on_demand<'n>(&mut self, names: impl Iterator<Item = &'n str>, cx: &mut Context<'_>) {
         let now = cx.mono();
-        // A request without an answer must not block its topics for ever.
+        // Expire old requests, so that a lost response does not block their topics forever.
         self.auto_topics.in_flight.retain(|request| now < request.until);
-        // Before it has caught up, the broker may not know a topic that exists.
+        // Until the broker has caught up with the metadata log, an existing topic may appear to be missing.
         if !self.lifecycle.is_caught_up() {
             return;
         }
@@ -71,13 +74,13 @@ impl Broker {
         cx.request(controller, Purpose::ToController, correlation, request.into());
     }
 
-    /// A topic with this broker's default configuration.
+    /// Returns the definition of a new topic that uses this broker's defaults.
     fn topic_by_default(&self, name: &str) -> NewTopic {
         let config = &self.core.setup.config;
         let pair = |key: &str, value: String| (key.to_owned(), value);
         let (partitions, replicas, own) = match name {
-            // Only the newest record of a key counts. Deletion by age would lose the offsets of a group that is idle, and the
-            // epoch of a producer that pauses.
+            // Internal topics are compacted because only the latest record for each key matters. Time-based retention would lose
+            // the offsets of an idle group and the epoch of an idle producer.
             OFFSETS_TOPIC => (
                 config.offsets_topic_partitions,
                 config.offsets_topic_replication,
@@ -107,14 +110,15 @@ impl Broker {
         }
     }
 
-    /// Whether the controller's answer is to a request for topics, which it then removes.
+    /// Returns whether the correlation ID belongs to a topic creation request, and if so, marks that request as complete.
     pub(super) fn is_topic_creation_answer(&mut self, correlation: CorrelationId) -> bool {
         let before = self.auto_topics.in_flight.len();
         self.auto_topics.in_flight.retain(|request| request.correlation != correlation);
         self.auto_topics.in_flight.len() < before
     }
 
-    /// The connection to the controller was lost: clients that need the topics retry.
+    /// Discards the in-flight requests after the connection to the controller is lost. Clients that still need the topics will
+    /// retry.
     pub(super) fn forget_topic_requests(&mut self) {
         self.auto_topics.in_flight.clear();
     }

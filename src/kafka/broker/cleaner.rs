@@ -1,22 +1,25 @@
-//! The log cleaner of a broker: cleans one log at a time, the dirtiest first, in steps of limited size, one per turn.
+//! A broker's log cleaner, which compacts one log at a time, starting with the dirtiest log.
+//!
+//! The cleaner splits its work into small steps and runs each in a separate call to the broker's `step` method, so that the broker
+//! can handle requests in between.
 //!
 //! ```text
-//!   search ──► the dirtiest log that should be cleaned ──► its steps, one per turn ──► search again at once
-//!     └── none: wait `log.cleaner.backoff.ms` ──► search
+//!   search ──► found the dirtiest log that needs cleaning ──► clean it step by step ──► search again immediately
+//!     └── nothing to clean: wait `log.cleaner.backoff.ms` ──► search
 //! ```
 //!
-//! After each search without a result, and after each cleaned log, the due segments of compacted logs are deleted
-//! (`compact,delete`, and what is below a log's start offset).
+//! The cleaner also applies retention to compacted logs, after each cleaning and after each search that finds nothing. This covers
+//! the `compact,delete` policy and segments below the log start offset.
 //!
-//! Invariant: no two logs are cleaned at the same time, and retention does not delete from the one that is being cleaned.
+//! If a log cannot be cleaned, both compaction and retention skip that log until the process restarts. If the cleaner is disabled
+//! (`log.cleaner.enable`), nothing is deleted from compacted logs. With `cleaner-partial-map = off`, an uncleanable log stops the
+//! cleaner for all logs on the broker, as it did before KAFKA-3587.
 //!
-//! Source: Kafka's `LogCleaner.CleanerThread`, `LogCleanerManager`. Called by: [`super::upkeep`].
+//! Invariant: only one log is cleaned at a time, and retention does not delete from the log that is being cleaned.
 //!
-//! A log that cannot be cleaned is skipped in this life of the process, also by retention. Without a cleaner
-//! (`log.cleaner.enable`) nothing is deleted from compacted logs. With `cleaner-partial-map = off` the cleaner itself stops at
-//! such a log, as before KAFKA-3587, and no log of the broker is cleaned any more.
+//! Source: Kafka's `LogCleaner.CleanerThread`, `LogCleanerManager`.
 //!
-//! Kafka differs: its cleaner starts with the broker; here after `log.initial.task.delay.ms`.
+//! Kafka differs: Kafka's cleaner starts together with the broker, whereas this cleaner starts after `log.initial.task.delay.ms`.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -29,7 +32,7 @@ use tribunal_model::config::Switch;
 use tribunal_model::context::Context;
 use tribunal_model::ids::TopicPartition;
 
-/// The size of a key in Kafka's map: a hash and an offset.
+/// The size of one entry in Kafka's offset map, which consists of a hash and an offset.
 const BYTES_A_KEY: u64 = 24;
 
 #[derive(Clone, Debug, Default)]
@@ -39,21 +42,21 @@ pub struct Cleaner {
     is_dead: bool,
 }
 
-/// What the cleaner has done in its turn.
+/// The outcome of one cleaner step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum CleanerTurn {
-    /// It does not clean.
+    /// The cleaner is disabled or has stopped.
     Off,
-    /// It found no log to clean, and deleted due segments.
+    /// The cleaner found no log to clean and applied retention to the compacted logs.
     Idle,
-    /// It found one. Its first step is due at once.
+    /// The cleaner found a log to clean, and the first step is due immediately.
     Began,
-    /// It did a step, and may have removed segments. The next one is due at once.
+    /// The cleaner performed a step, which may have removed segments. The next step is due immediately.
     Cleaned,
 }
 
 impl Cleaner {
-    /// Does one step.
+    /// Performs one cleaner step.
     pub(super) fn clean(&mut self, core: &mut BrokerCore, cx: &mut Context<'_>) -> CleanerTurn {
         match self.at_work.take() {
             Some(cleaning) => self.clean_on(core, cleaning, cx),
@@ -68,7 +71,8 @@ impl Cleaner {
             Progress::Continues => self.at_work = Some(cleaning),
             Progress::Aborted => {}
             Progress::Finished => {
-                // Written at once: after a crash the cleaned part would otherwise count as dirty, and be cleaned again.
+                // Write the checkpoint immediately. Otherwise the cleaned range would count as dirty after a crash and be cleaned
+                // again.
                 core.write_checkpoint(Checkpoint::Cleaner, cx);
                 self.delete_due_compacted(core, cx);
             }

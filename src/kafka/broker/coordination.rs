@@ -1,8 +1,11 @@
-//! What both coordinators of a broker share: how clients find them, and their access to the broker.
+//! Handles FindCoordinator requests and gives the group and transaction coordinators access to the broker.
 //!
-//! Invariant: the appends of a coordinator reach followers and waiting requests like any others.
+//! Each group ID hashes to a partition of `__consumer_offsets`, and each transactional ID hashes to a partition of
+//! `__transaction_state`. The leader of that partition is the coordinator for the ID.
 //!
-//! Source: Kafka's `KafkaApis.handleFindCoordinator`. Called by: the router, `groups`, `transactions`.
+//! Invariant: records that a coordinator appends are replicated and complete delayed requests just like any other records.
+//!
+//! Source: Kafka's `KafkaApis.handleFindCoordinator`.
 
 use std::sync::Arc;
 
@@ -26,24 +29,24 @@ impl Handler<FindCoordinatorRequest> for Broker {
 }
 
 impl Broker {
-    /// The broker that coordinates a group or a transactional id.
+    /// Returns the broker that coordinates a consumer group or a transactional ID.
     pub(super) fn find_coordinator(&mut self, of: CoordinatorType, id: &str, cx: &mut Context<'_>) -> Result<BrokerId, ErrorCode> {
         let (name, unnamed) = match of {
             CoordinatorType::Group => (OFFSETS_TOPIC, ErrorCode::InvalidGroupId),
             CoordinatorType::Transaction => (TRANSACTIONS_TOPIC, ErrorCode::InvalidRequest),
         };
-        // Kafka differs: it names a coordinator for an empty group id, too, which then rejects every request.
+        // Kafka differs: Kafka returns a coordinator even for an empty group ID, and that coordinator then rejects every request.
         if id.is_empty() {
             return Err(unnamed);
         }
         let Some((topic, partitions)) = internal_topic(name, &self.core.image) else {
-            // The topic is created for the first client. It retries until the topic has leaders.
+            // The first request triggers the creation of the topic. The client retries until the topic's partitions have leaders.
             self.create_topics_on_demand([name].into_iter(), cx);
             return Err(ErrorCode::CoordinatorNotAvailable);
         };
         let partition = TopicPartition::new(topic, offsets_partition(id, partitions));
         let leader = self.core.image.partition(partition).and_then(|facts| facts.leader);
-        // The metadata may still name a leader that is fenced, and that the client could not reach.
+        // The metadata may still list a fenced leader, which the client would not be able to reach.
         leader.filter(|leader| self.core.image.alive().contains(*leader)).ok_or(ErrorCode::CoordinatorNotAvailable)
     }
 
@@ -63,7 +66,8 @@ impl Broker {
         self.coordinate(cx, |_, transactions, ctx| work(transactions, ctx));
     }
 
-    /// Gives a coordinator access to this broker for one call, and completes the fetches that waited for what it appended.
+    /// Gives a coordinator access to this broker for one call, and then completes the requests that were waiting for the appended
+    /// records.
     fn coordinate(
         &mut self,
         cx: &mut Context<'_>,
@@ -86,7 +90,7 @@ impl Broker {
         };
         work(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut ctx);
         let (appended, markers) = (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
-        // Completed after the call, because waiting requests need the whole broker, which the coordinator has borrowed.
+        // Complete delayed requests only after the call, because that needs the whole broker, which the coordinator had borrowed.
         for (partition, appended) in appended {
             self.upkeep.flush_rolled_soon(partition, &self.core, cx);
             self.release_appended(partition, appended.event, cx);
@@ -100,7 +104,7 @@ impl Broker {
     }
 }
 
-/// An internal topic and its number of partitions; `None` until it has any.
+/// Returns the ID and partition count of an internal topic, or `None` if the topic has no partitions yet.
 pub(super) fn internal_topic(name: &str, image: &MetadataImage) -> Option<(TopicId, u32)> {
     let topic = image.topic_by_name(name)?;
     let partitions = u32::try_from(image.partitions_of(topic.id).count()).ok()?;

@@ -1,9 +1,7 @@
-//! What all parts of a broker share: its configuration, its image of the metadata, and the replicas on its disks.
+//! The state that all components of a broker share: the configuration, the metadata image and the local replicas.
 //!
-//! A part (`Lifecycle`, `Forwarding`, `Cleaner` …) has its own state. Its methods take the core, and return what only the whole
-//! broker can do.
-//!
-//! Called by: [`Broker`](super::Broker) and its parts.
+//! Each component of a [`Broker`](super::Broker), such as `Lifecycle`, `Forwarding` or `Cleaner`, owns its state. A component's
+//! methods take the shared core as an argument and return any action that requires the whole broker.
 
 use std::sync::Arc;
 
@@ -15,9 +13,9 @@ use crate::replica::{Membership, Partitions, ReplicaSetup};
 
 #[derive(Clone, Debug)]
 pub(super) struct BrokerCore {
-    /// The initial configuration.
+    /// The static configuration that the broker started with.
     pub(super) file: Arc<BrokerSetup>,
-    /// The effective configuration: the initial one, overridden by the dynamic one.
+    /// The effective configuration, which is the static configuration with the dynamic overrides applied.
     pub(super) setup: Arc<BrokerSetup>,
     pub(super) replica_setup: Arc<ReplicaSetup>,
     pub(super) metadata: MetadataSource,

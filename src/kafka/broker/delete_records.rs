@@ -1,10 +1,11 @@
-//! DeleteRecords: advances the log start offset of partitions that this broker leads, and answers when every replica that is
-//! alive has followed.
+//! Handles DeleteRecords requests.
 //!
-//! Invariant: a successful answer has the low watermark, which is at or beyond the requested offset.
+//! The leader advances the partition's log start offset, and the followers learn the new offset from their next fetch response. The
+//! leader responds once every live replica has advanced its log start offset too.
 //!
-//! Source: KIP-107; Kafka's `ReplicaManager.deleteRecords`, `DelayedDeleteRecords`. Called by: the router,
-//! [`super::release`].
+//! Invariant: a successful response contains the low watermark, which is at or beyond the requested offset.
+//!
+//! Source: KIP-107; Kafka's `ReplicaManager.deleteRecords`, `DelayedDeleteRecords`.
 
 use super::Broker;
 use super::refusal::{absence, emit_refusal};
@@ -18,7 +19,7 @@ use tribunal_model::ids::{Offset, TopicPartition};
 use tribunal_model::protocol::{DeleteRecordsRequest, DeleteRecordsResponse, NamedPartition};
 
 impl Handler<DeleteRecordsRequest> for Broker {
-    /// Deletes on the leader, then waits for the followers.
+    /// Deletes the records on the leader and then waits for the followers.
     fn handle(&mut self, request: DeleteRecordsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let mut parked = ParkedDelete { reply_to, answer: Vec::new(), open: Vec::new(), waited: Vec::new() };
         for (index, (named, to)) in request.partitions.iter().enumerate() {
@@ -52,7 +53,8 @@ impl Broker {
     }
 }
 
-/// Completes the partitions that are done, or are no longer led here. Returns true if none is left.
+/// Completes each partition whose deletion has finished or that this broker no longer leads. Returns `true` if no partition is
+/// still pending.
 pub(super) fn try_complete(
     parked: &mut ParkedDelete,
     partitions: &Partitions,
@@ -64,23 +66,24 @@ pub(super) fn try_complete(
     open.retain(|item| {
         let replica = partitions.get(item.partition).ok_or_else(|| absence(image, item.partition));
         let outcome = replica.and_then(|replica| replica.low_watermark(members));
-        // A follower deletes them when its next fetch tells it the leader's log start offset (KIP-107).
+        // A follower deletes the records when it learns the leader's log start offset from its next fetch response (KIP-107).
         if outcome.is_ok_and(|lowest| lowest < item.until) {
             return true;
         }
         if let Err(code) = outcome {
             emit_refusal(ApiKey::DeleteRecords, item.partition, code, cx);
         }
-        let (_, entry) = answer.get_mut(item.place).expect("an open partition has an entry in the answer");
+        let (_, entry) = answer.get_mut(item.place).expect("a pending partition has an entry in the response");
         *entry = outcome;
         false
     });
     open.is_empty()
 }
 
-/// Errors: INVALID_TOPIC_EXCEPTION for an internal topic; UNKNOWN_TOPIC_OR_PARTITION.
+/// Looks up a partition by topic name. Returns INVALID_TOPIC_EXCEPTION for an internal topic, and UNKNOWN_TOPIC_OR_PARTITION for an
+/// unknown topic.
 fn resolve(image: &MetadataImage, named: &NamedPartition) -> Result<TopicPartition, ErrorCode> {
-    // Internal topics hold state that brokers rebuild from their records, so a part of them must not go missing
+    // Brokers rebuild their state from the records in internal topics, so clients must not delete any of those records
     // (`ReplicaManager.deleteRecordsOnLocalLog`).
     if is_internal(&named.topic) {
         return Err(ErrorCode::InvalidTopicException);

@@ -1,10 +1,12 @@
-//! DescribeConfigs: the effective values, each with the layer it comes from.
+//! Handles DescribeConfigs requests, which return the effective value and the source of each configuration key.
 //!
-//! Invariant: the answer is the configuration that this broker uses now, as far as its metadata reaches.
+//! Invariant: the response describes the configuration that this broker currently uses, based on the metadata that it has applied
+//! so far.
 //!
-//! Source: KIP-133, KIP-226; Kafka's `ConfigHelper`. Called by: the router.
+//! Source: KIP-133, KIP-226; Kafka's `ConfigHelper`.
 //!
-//! Not modelled: keys without effect here, unless they were set dynamically; documentation; sensitive values.
+//! Not modeled: keys that have no effect in the simulator (unless they were set dynamically), documentation strings and sensitive
+//! values.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -15,16 +17,16 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{ConfigResource, ConfigSource, DescribeConfigsRequest, DescribeConfigsResponse, DescribedConfig};
 
-/// The dynamic configuration: each key with its effective value and its layer.
+/// The dynamic configuration, which maps each key to its effective value and source.
 type Dynamic<'a> = SortedMap<&'a str, (&'a str, ConfigSource)>;
 
 impl Handler<DescribeConfigsRequest> for Broker {
-    /// Answers from the metadata image and this broker's configuration file.
+    /// Builds the response from the metadata image and this broker's static configuration.
     fn handle(&mut self, request: DescribeConfigsRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let result = match &request.resource {
             ConfigResource::Topic(name) => self.describe_topic_config(name),
             ConfigResource::Broker(broker) if *broker == self.core.setup.me => Ok(self.describe_broker_config()),
-            // This broker does not know another one's configuration file.
+            // A broker does not know the static configuration of other brokers.
             ConfigResource::Broker(_) => Err(ErrorCode::InvalidRequest),
             ConfigResource::Cluster => Ok(self.describe_set(&request.resource, ConfigSource::DynamicDefault)),
             ConfigResource::Group(_) => Ok(self.describe_set(&request.resource, ConfigSource::Group)),
@@ -45,7 +47,7 @@ impl Broker {
             let source = if is_own { ConfigSource::Topic } else { source_of(&value, key, server_names, &dynamic) };
             DescribedConfig { key: key.name.to_owned(), value, source }
         });
-        // Keys without effect are stored, and returned as they were set.
+        // Keys that have no effect in the simulator are stored and returned unchanged.
         let others = topic.config.iter().filter(|(own, _)| TopicConfig::KEYS.iter().all(|key| key.name != own));
         let others =
             others.map(|(key, value)| DescribedConfig { key: key.clone(), value: value.clone(), source: ConfigSource::Topic });
@@ -59,7 +61,7 @@ impl Broker {
             let source = source_of(&value, key, [key.name].into_iter(), &dynamic);
             DescribedConfig { key: key.name.to_owned(), value, source }
         });
-        // Topic defaults, and keys without effect.
+        // Also return the topic defaults and the keys that have no effect in the simulator.
         let others = dynamic.iter().filter(|(own, _)| BrokerConfig::KEYS.iter().all(|key| key.name != **own));
         let others = others.map(|(key, (value, source))| DescribedConfig {
             key: (*key).to_owned(),
@@ -69,15 +71,15 @@ impl Broker {
         described.chain(others).collect()
     }
 
-    /// For the cluster as a whole and for groups only what is set, as in Kafka.
+    /// Describes only the keys that have been set explicitly, as Kafka does for the cluster defaults and for groups.
     fn describe_set(&self, resource: &ConfigResource, source: ConfigSource) -> Vec<DescribedConfig> {
         let set = self.core.image.config_of(resource);
         set.map(|(key, value)| DescribedConfig { key: key.to_owned(), value: value.to_owned(), source }).collect()
     }
 }
 
-/// The layer of a value: the first that has the key. A value that no layer has, and that is no default of the profile, is from
-/// the server's file.
+/// Returns the highest-priority source that sets the key. If no dynamic source sets the key and the value is not a profile's
+/// default, the source is the static configuration.
 fn source_of(value: &str, key: &Key, names: impl Iterator<Item = &'static str>, dynamic: &Dynamic<'_>) -> ConfigSource {
     let set = names.filter_map(|name| dynamic.get(name)).map(|(_, source)| *source).min();
     let is_default = value == key.kafka || value == key.fast;

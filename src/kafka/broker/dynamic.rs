@@ -1,11 +1,15 @@
-//! Dynamic configuration: that of the broker and of its topics, and the historical versions of rules.
+//! Applies dynamic changes to the broker configuration, the topic configurations and the protocol variants.
 //!
-//! Invariant: the effective setup is the server's file, overridden by the dynamic layers of the image, and every replica uses it.
+//! The controller writes each change to the metadata log, and the change takes effect on a broker when that broker applies the
+//! record.
 //!
-//! Source: KIP-226, KIP-584; Kafka's `DynamicBrokerConfig`, `TopicConfigHandler`. Called by: [`super::roles`].
+//! Invariant: the effective configuration is the static configuration with the dynamic overrides from the metadata image applied,
+//! and every replica uses the effective configuration.
 //!
-//! Kafka differs: only some keys can change while a broker runs there; here all that the controller accepted. The observer of the
-//! metadata log keeps its initial timeouts.
+//! Source: KIP-226, KIP-584; Kafka's `DynamicBrokerConfig`, `TopicConfigHandler`.
+//!
+//! Kafka differs: Kafka can change only some keys while a broker is running, whereas this broker applies every key that the
+//! controller has accepted. The exception is the metadata log observer, which keeps its initial timeouts.
 
 use std::sync::Arc;
 
@@ -16,27 +20,28 @@ use tribunal_model::ids::TopicId;
 use tribunal_model::protocol::ConfigResource;
 
 impl BrokerSetup {
-    /// The part that its replicas need.
+    /// Returns the part of the broker configuration that the replicas need.
     pub(super) fn of_replicas(&self) -> ReplicaSetup {
         ReplicaSetup { me: self.me, lag_time_max: self.config.replica_lag_time_max, variants: self.variants, rules: self.rules }
     }
 }
 
 impl Broker {
-    /// Applies the changes of this broker's configuration, before any other of them.
+    /// Applies any changes to this broker's configuration. Call this method before applying the other metadata changes in the
+    /// batch.
     pub(super) fn follow_settings(&mut self, changes: &[Change]) {
         let is_mine = |change: &Change| match change {
             Change::FeatureChanged(_) | Change::ConfigChanged(ConfigResource::Cluster) => true,
             Change::ConfigChanged(ConfigResource::Broker(broker)) => *broker == self.core.setup.me,
             _ => false,
         };
-        // Before the other changes, because a role that is taken afterwards uses the new configuration.
+        // Refresh the configuration first, so that role changes in the same batch use the new values.
         if changes.iter().any(is_mine) {
             self.refresh_setup();
         }
     }
 
-    /// Applies a topic's configuration to all its replicas here.
+    /// Applies a topic's configuration to all local replicas of the topic.
     pub(super) fn follow_topic_config(&mut self, topic: TopicId) {
         let Some(known) = self.core.image.topic(topic) else { return };
         let config = known.effective_config(&self.core.setup.topic_defaults);
@@ -58,7 +63,7 @@ impl Broker {
         let before = std::mem::replace(&mut self.core.setup, Arc::new(now));
         let is_same_for_replicas = before.variants == self.core.setup.variants
             && before.config.replica_lag_time_max == self.core.setup.config.replica_lag_time_max;
-        // A broker may have thousands of replicas: they get a new setup only if their part of it changed.
+        // A broker may have thousands of replicas, so update them only if a setting that they use has changed.
         if !is_same_for_replicas {
             self.core.replica_setup = Arc::new(self.core.setup.of_replicas());
             for replica in self.core.partitions.iter_mut() {

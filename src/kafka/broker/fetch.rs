@@ -1,15 +1,15 @@
-//! Fetch: consumers read and followers replicate; a follower's fetch is also its acknowledgement.
+//! Handles Fetch requests from consumers and followers.
 //!
-//! An answer with too few bytes waits until there are more (`min_bytes`) or the time is over (`max_wait`). One with an error or a
-//! divergence is sent at once.
+//! Consumers fetch to read records, and followers fetch to replicate them. A follower's fetch also acknowledges every record below
+//! its fetch offset. If too little data is available, the request waits until `min_bytes` bytes have accumulated or `max_wait` has
+//! elapsed. The broker responds immediately if there is an error, if the logs have diverged, or if it redirects a consumer to a
+//! follower in the consumer's rack (KIP-392).
 //!
-//! Invariant: a fetch counts as an acknowledgement once, when it arrives, not when a waiting answer is sent. The answer has the
-//! high watermark from *before* that, so a follower learns the effect of its own progress one fetch later.
+//! Invariant: a fetch counts as an acknowledgment only once, when it arrives, and not again when a delayed response is sent. An
+//! immediate response carries the high watermark from *before* the acknowledgment, so a follower sees the effect of its own
+//! progress one fetch later.
 //!
-//! A consumer with a rack may be redirected to a follower nearby (KIP-392); then it is answered at once.
-//!
-//! Source: KIP-74, KIP-320, KIP-392, KIP-595, KIP-903; Kafka's `ReplicaManager.fetchMessages`, `DelayedFetch`. Called by: the
-//! router, [`super::release`].
+//! Source: KIP-74, KIP-320, KIP-392, KIP-595, KIP-903; Kafka's `ReplicaManager.fetchMessages`, `DelayedFetch`.
 
 use super::Broker;
 use super::refusal::{emit_refusal, leader_hint};
@@ -23,16 +23,16 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::{FetchPartition, FetchRequest, FetchResponse, FetchedPartition};
 use tribunal_model::time::Duration;
 
-/// The remaining size of an answer.
+/// The space that remains in a fetch response.
 #[derive(Clone, Copy, Debug)]
 struct Budget {
     left: u32,
-    /// The first batch of an answer is sent whole, even if it exceeds all limits: otherwise a reader could never get past it
-    /// (KIP-74).
+    /// Whether the next batch may exceed the size limits. The first batch in a response is always sent, because otherwise a
+    /// consumer could never get past an oversized batch (KIP-74).
     may_exceed: bool,
 }
 
-/// An answer, and whether it should be sent at once.
+/// A fetch response, together with the information that determines whether to send it immediately.
 pub(super) struct FetchedAnswer {
     pub(super) answer: FetchResponse,
     bytes: u64,
@@ -40,7 +40,7 @@ pub(super) struct FetchedAnswer {
 }
 
 impl Handler<FetchRequest> for Broker {
-    /// Records a follower's acknowledgement, reads, and answers now or lets the request wait.
+    /// Reads the requested partitions, records a follower's acknowledgment, and then either responds or delays the request.
     fn handle(&mut self, request: FetchRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let reading = self.read(&request, true, cx);
         let is_satisfied = reading.bytes >= u64::from(request.min_bytes) || reading.is_urgent;
@@ -53,22 +53,22 @@ impl Handler<FetchRequest> for Broker {
 }
 
 impl Broker {
-    /// The present answer to a waiting fetch.
+    /// Builds the response to a delayed fetch from the current state of the logs.
     pub(super) fn read_again(&mut self, request: &FetchRequest, cx: &mut Context<'_>) -> FetchedAnswer {
         self.read(request, false, cx)
     }
 
-    /// Whether a waiting fetch should be answered, now that something happened at `partition`.
+    /// Returns whether a delayed fetch can be completed after a change to `partition`.
     pub(super) fn is_worth_answering(&mut self, request: &FetchRequest, partition: TopicPartition, cx: &mut Context<'_>) -> bool {
         let Some(item) = request.partitions.iter().find(|item| item.partition == partition) else { return false };
-        // The replica is gone, or its epoch has changed: the reader learns that at once and not after its waiting time.
+        // If the replica is gone or its epoch has changed, respond immediately instead of waiting for the timeout.
         let Some(replica) = self.core.partitions.get(partition) else { return true };
         let reader = reader_of(request);
         if replica.check_reader(item.current_leader_epoch, reader).is_err() {
             return true;
         }
         let end = if is_committed(request) { replica.last_stable_offset() } else { replica.readable_end(reader) };
-        // With a minimum of one byte any record is enough, so nothing has to be read.
+        // With a minimum of one byte, any record satisfies the request, so there is no need to read the log.
         if end <= item.fetch_offset || request.min_bytes <= 1 {
             return end > item.fetch_offset;
         }
@@ -81,8 +81,8 @@ impl Broker {
         let mut partitions = Vec::with_capacity(request.partitions.len());
         let (mut bytes, mut is_urgent) = (0, false);
         for item in &request.partitions {
-            // Read before the progress counts: a follower gets the high watermark from before its own fetch, as from
-            // `Partition.fetchRecords`.
+            // Read before recording the follower's progress, so that the response carries the high watermark from before this
+            // fetch, as in `Partition.fetchRecords`.
             let found = self.read_one(item, request, budget, cx);
             let found = if counts { found.and_then(|found| self.acknowledge(item, request, found, cx)) } else { found };
             let part = match found {
@@ -90,7 +90,7 @@ impl Broker {
                     let size = found.batches.iter().map(|batch| u32::try_from(batch.len()).unwrap_or(u32::MAX)).sum::<u32>();
                     bytes += u64::from(size);
                     budget = Budget { left: budget.left.saturating_sub(size), may_exceed: budget.may_exceed && size == 0 };
-                    // The reader has to truncate its log, or to ask another broker, before it can get any records.
+                    // Waiting would not help, because the client must first truncate its log or fetch from another broker.
                     is_urgent |= found.diverging.is_some() || found.preferred.is_some();
                     fetched(item.partition, found)
                 }
@@ -124,15 +124,15 @@ impl Broker {
             replica.read(item, reader, max_bytes, cx)?
         };
         let is_too_large = found.batches.first().is_some_and(|first| first.len() as u64 > u64::from(max_bytes));
-        // Only the first batch of a whole answer may exceed the limits. Later partitions have to wait for a request in which they
-        // come first (KIP-74).
+        // Only the first batch in the whole response may exceed the limits. An oversized batch in a later partition must wait for a
+        // request that lists the partition first (KIP-74).
         if is_too_large && !budget.may_exceed {
             found.batches.clear();
         }
         Ok(found)
     }
 
-    /// The follower that a consumer should read from instead, if there is one.
+    /// Returns a result that redirects the consumer to its preferred read replica, or `None` if this broker should serve the fetch.
     fn send_elsewhere(
         &self,
         item: &FetchPartition,
@@ -140,12 +140,12 @@ impl Broker {
         replica: &Partition,
         cx: &mut Context<'_>,
     ) -> Result<Option<Found>, ErrorCode> {
-        // A follower has to fetch from the leader: only there does its fetch count as an acknowledgement.
+        // Never redirect a follower, because only a fetch from the leader counts as an acknowledgment.
         let Some(rack) = request.rack.as_ref().filter(|_| request.replica.is_none()) else { return Ok(None) };
         if self.core.setup.config.replica_selector != ReplicaSelector::RackAware {
             return Ok(None);
         }
-        // A consumer with outdated metadata gets an error first, so that it does not follow the advice of a former leader.
+        // Check the epoch first, so that a consumer with stale metadata gets an error rather than a redirect from a former leader.
         replica.check_reader(item.current_leader_epoch, Reader::ConsumerWithRack)?;
         let (partition, offset) = (item.partition, item.fetch_offset);
         let Some(preferred) = replica.preferred_read_replica(rack, offset, &self.core.members) else { return Ok(None) };
@@ -154,7 +154,8 @@ impl Broker {
         Ok(Some(Found { high_watermark, log_start_offset, preferred: Some(preferred), ..Found::default() }))
     }
 
-    /// A follower has everything below its fetch offset, unless its log diverges from the leader's.
+    /// Records that a follower has every record below its fetch offset, unless the follower's log has diverged from the leader's
+    /// log.
     fn acknowledge(
         &mut self,
         item: &FetchPartition,
@@ -163,7 +164,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) -> Result<Found, ErrorCode> {
         let Some(from) = request.replica.filter(|_| found.diverging.is_none()) else { return Ok(found) };
-        let replica = self.core.partitions.get_mut(item.partition).expect("it was read in this turn");
+        let replica = self.core.partitions.get_mut(item.partition).expect("the replica was just read");
         let progress = replica.record_fetch(from, item, &self.core.members, cx)?;
         if progress.log_start_moved {
             self.release_deleted(item.partition, cx.latest(), cx);
@@ -178,7 +179,7 @@ impl Broker {
     }
 }
 
-/// Whether the reader wants to see only what transactions have committed.
+/// Returns whether the request comes from a `read_committed` consumer.
 fn is_committed(request: &FetchRequest) -> bool {
     request.replica.is_none() && request.isolation == IsolationLevel::ReadCommitted
 }

@@ -1,11 +1,12 @@
-//! Forwards requests to the controller that only it can serve.
+//! Forwards client requests that only the controller can serve, and relays the responses.
 //!
-//! A request without an answer is repeated until it times out; so the answer may be TOPIC_ALREADY_EXISTS although an earlier
-//! attempt succeeded. A request without a timeout of its own has `controller.socket.timeout.ms`.
+//! The broker resends a request until the controller responds or the request times out. A client can therefore receive
+//! TOPIC_ALREADY_EXISTS because an earlier attempt of the same request succeeded. Requests that do not specify a timeout use
+//! `controller.socket.timeout.ms`.
 //!
-//! Invariant: every request is answered once: by the controller's answer, or with REQUEST_TIMED_OUT.
+//! Invariant: every request gets exactly one response, which is either the controller's response or REQUEST_TIMED_OUT.
 //!
-//! Source: KIP-590; Kafka's `ForwardingManager`. Called by: the router, `Broker`.
+//! Source: KIP-590; Kafka's `ForwardingManager`.
 
 use std::sync::Arc;
 
@@ -17,7 +18,7 @@ use tribunal_model::ids::{CorrelationId, ProcessId};
 use tribunal_model::protocol::{EnvelopeRequest, Request, Response};
 use tribunal_model::time::{Instant, Trail};
 
-/// The unanswered requests, in the order of arrival.
+/// The forwarded requests that are waiting for a response, in arrival order.
 #[derive(Clone, Debug, Default)]
 pub struct Forwarding {
     correlation: u32,
@@ -31,29 +32,30 @@ struct Forwarded {
     request: Request,
     deadline: Instant,
     trail: Trail,
-    /// The controller it was sent to, and the correlation id.
+    /// The controller that the request was sent to, and the request's correlation ID.
     sent: Option<(ProcessId, CorrelationId)>,
 }
 
 impl Forwarding {
-    /// When to retry, or to time out.
+    /// Returns the time of the next retry or request timeout.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let retry = self.retry.map(|(at, _)| at);
         self.open.iter().map(|item| item.deadline).chain(retry).min()
     }
 
-    /// The next correlation id on the connection to the controller.
+    /// Returns the next correlation ID for the connection to the controller.
     pub(super) fn next_correlation(&mut self) -> CorrelationId {
         self.correlation += 1;
         CorrelationId(self.correlation)
     }
 
-    /// Forwards a request; its answer is returned to the client.
+    /// Forwards a request to the controller. The response is later relayed to the client.
     pub(super) fn forward(&mut self, core: &BrokerCore, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         let timeout = request.timeout().unwrap_or(core.setup.config.controller_socket_timeout);
         let deadline = cx.mono().plus(timeout);
-        // The controller judges the request by the rights of the client, not by those of this broker.
+        // Wrap the request in an envelope, so that the controller authorizes the client's principal rather than this broker's
+        // principal.
         let request = match cx.peer() {
             Some(peer) => EnvelopeRequest { client: Arc::clone(&peer.identity), request: Box::new(request) }.into(),
             None => request,
@@ -65,7 +67,7 @@ impl Forwarding {
     pub(super) fn handle_answer(&mut self, core: &BrokerCore, correlation: CorrelationId, answer: Response, cx: &mut Context<'_>) {
         let is_answered = |item: &Forwarded| item.sent.is_some_and(|(_, sent)| sent == correlation);
         let Some(index) = self.open.iter().position(is_answered) else { return };
-        // That broker does not lead the quorum any more, and will not answer the other requests on this connection either.
+        // The server is no longer the active controller, so it cannot serve the other requests on this connection either.
         if answer.facts().error == Some(ErrorCode::NotController) {
             self.handle_disconnect(core, cx);
             return;

@@ -1,9 +1,12 @@
-//! Consumer groups: runs the coordinator of those whose partition of `__consumer_offsets` this broker leads.
+//! Hosts the group coordinator on a broker.
 //!
-//! Invariant: the coordinator follows this broker's roles: it takes over a partition when the broker becomes its leader, in that
-//! epoch, and gives it up when the broker stops leading.
+//! A broker coordinates the consumer groups that map to the `__consumer_offsets` partitions that it leads. This module passes
+//! requests, leadership changes and topic changes to the coordinator.
 //!
-//! Source: Kafka's `GroupCoordinatorService`. Called by: the router, `roles`, `release`.
+//! Invariant: the coordinator takes over a partition when the broker becomes the partition's leader, using that leader epoch, and
+//! resigns when the broker loses the leadership.
+//!
+//! Source: Kafka's `GroupCoordinatorService`.
 
 use super::Broker;
 use super::coordination::is_partition_of;
@@ -18,7 +21,7 @@ use tribunal_model::ids::{PartitionIndex, TopicId, TopicPartition};
 use tribunal_model::protocol::Request;
 use tribunal_model::time::Instant;
 
-/// The group coordinator of a broker, and the metadata that it needs.
+/// A broker's group coordinator and the topic metadata that the coordinator needs.
 #[derive(Clone, Debug, Default)]
 pub struct Groups {
     pub(super) coordinator: GroupCoordinator,
@@ -37,7 +40,8 @@ impl Broker {
         self.coordinate_groups(cx, |coordinator, ctx| coordinator.handle(request, reply_to, ctx));
     }
 
-    /// Commits a group's offsets as part of a transaction, unless the transaction is not open (see `verification`).
+    /// Commits a group's offsets as part of a transaction. Rejects the request if the transaction could not be verified (see
+    /// `verification`).
     pub(super) fn commit_txn_offsets(
         &mut self,
         reply_to: ReplyTo,
@@ -45,9 +49,9 @@ impl Broker {
         unverified: &Unverified,
         cx: &mut Context<'_>,
     ) {
-        let Request::TxnOffsetCommit(commit) = request else { unreachable!("only such requests wait for their transaction") };
+        let Request::TxnOffsetCommit(commit) = request else { unreachable!("the request must be a TxnOffsetCommit") };
         let refused = unverified.first().map(|(_, code)| match code {
-            // The producer tries again after this one.
+            // Translate the error into one that makes the producer retry.
             ErrorCode::NotEnoughReplicas => ErrorCode::CoordinatorLoadInProgress,
             code => *code,
         });
@@ -68,20 +72,21 @@ impl Broker {
         }
     }
 
-    /// The high watermark of a partition advanced.
+    /// Completes the group coordinator's pending writes after the high watermark of a partition has advanced.
     pub(super) fn complete_group_writes(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if is_partition_of(OFFSETS_TOPIC, &self.core.image, partition) {
             self.coordinate_groups(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
         }
     }
 
-    /// The broker's role for a partition may have changed.
+    /// Notifies the group coordinator that the broker's role for a partition may have changed.
     pub(super) fn follow_group_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if !is_partition_of(OFFSETS_TOPIC, &self.core.image, partition) {
             return;
         }
         let replica = self.core.partitions.get(partition);
-        // The leader epoch tells two terms of the same broker apart: after another leader the groups have to be loaded again.
+        // The leader epoch distinguishes two terms of the same broker. If another broker led in between, the groups must be
+        // reloaded.
         let epoch = replica.filter(|replica| replica.is_leader()).and_then(crate::replica::Partition::epoch);
         self.coordinate_groups(cx, |coordinator, ctx| match epoch {
             Some(epoch) => coordinator.become_leader(partition, epoch, ctx),
@@ -100,7 +105,7 @@ impl Broker {
                 if let Some(name) = name {
                     let deleted: Vec<_> =
                         (0..*partitions).map(|index| TopicPartition::new(*topic, PartitionIndex(index))).collect();
-                    // A new topic of the same name starts at offset 0. The old offsets would make its consumers skip records.
+                    // A recreated topic starts at offset 0, so the old committed offsets would make its consumers skip records.
                     self.coordinate_groups(cx, |coordinator, ctx| coordinator.delete_topic_offsets(&name, &deleted, ctx));
                 }
             }

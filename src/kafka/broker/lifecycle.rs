@@ -1,20 +1,23 @@
-//! The life of a broker: it registers, catches up with the metadata, takes its roles, is unfenced, and sends heartbeats to the
-//! controller.
+//! The broker lifecycle: registration, heartbeats and controlled shutdown.
 //!
-//! It follows leaders as soon as it has read the metadata, registered or not. If it is not registered within
-//! `initial.broker.registration.timeout.ms`, the process ends.
+//! At startup, a broker registers with the controller and receives a broker epoch. The broker is initially fenced, so it cannot be
+//! elected leader. After catching up with the metadata log, the broker takes its leader and follower roles and asks to be unfenced.
+//! From then on, regular heartbeats keep the broker's session alive.
+//!
+//! A broker starts replicating from leaders as soon as it has read the metadata, even if it is not registered yet. If registration
+//! does not succeed within `initial.broker.registration.timeout.ms`, the process exits.
 //!
 //! ```text
 //!   Starting ──registered──► CatchingUp ──caught up: takes its roles──► Recovered ──unfenced──► Running
-//!      └─ DUPLICATE_BROKER_REGISTRATION: retried until the session of its former life has expired
-//!   Running ──shutdown──► ShuttingDown ──the controller has moved its leaderships, or timeout──► the process ends
-//!   Starting, CatchingUp, Recovered ──shutdown──► the process ends
+//!      └─ DUPLICATE_BROKER_REGISTRATION: retry until the previous incarnation's session has expired
+//!   Running ──shutdown──► ShuttingDown ──leaderships moved by the controller, or timeout──► the process exits
+//!   Starting, CatchingUp, Recovered ──shutdown──► the process exits
 //! ```
 //!
-//! Invariant: it registers once per life, leads nothing before it has caught up with the metadata up to its registration, and has
-//! at most one request in flight.
+//! Invariant: a broker registers once per incarnation and has at most one registration or heartbeat request in flight. A broker
+//! leads no partition until it has read the metadata log up to its own registration.
 //!
-//! Source: KIP-631, KIP-966; Kafka's `BrokerLifecycleManager`, `NodeToControllerChannelManager`. Called by: `Broker`.
+//! Source: KIP-631, KIP-966; Kafka's `BrokerLifecycleManager`, `NodeToControllerChannelManager`.
 
 use super::core::BrokerCore;
 use tribunal_model::context::Context;
@@ -24,55 +27,55 @@ use tribunal_model::ids::{BrokerEpoch, CorrelationId, ProcessId};
 use tribunal_model::protocol::{BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, Request, Response};
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// The interval of heartbeats while it catches up. A constant in Kafka, too.
+/// The heartbeat interval while the broker is catching up. Kafka also hard-codes this value.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 
-/// How many heartbeat intervals a controlled shutdown may take. In Kafka it is 5 minutes, whatever the interval, which is 2 s by
-/// default.
+/// The timeout for a controlled shutdown, in heartbeat intervals. Kafka uses a fixed timeout of 5 minutes, which equals 150 of its
+/// default 2-second intervals.
 const SHUTDOWN_INTERVALS: u64 = 150;
 
-/// The state of a broker. Source: Kafka's `BrokerState`.
+/// The lifecycle state of a broker, modeled on Kafka's `BrokerState`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LifecycleState {
     #[default]
     Starting,
-    /// Registered, but its metadata does not reach its own registration yet.
+    /// The broker is registered but has not yet read the metadata log up to its own registration.
     CatchingUp,
-    /// It has taken its roles, and requests to be unfenced.
+    /// The broker has taken its roles and is asking to be unfenced.
     Recovered,
-    /// It has been unfenced in this life.
+    /// The broker has been unfenced at least once since it started.
     Running,
-    /// In controlled shutdown: it still leads until the controller has moved its leaderships.
+    /// The broker is in controlled shutdown and keeps leading until the controller has moved its leaderships.
     ShuttingDown,
 }
 
-/// The registration of a broker, and its heartbeats.
+/// A broker's registration and heartbeat state.
 #[derive(Clone, Debug, Default)]
 pub struct Lifecycle {
     state: LifecycleState,
     epoch: Option<BrokerEpoch>,
-    /// The broker epoch of its last life, if that ended with a clean shutdown.
+    /// The broker epoch of the previous incarnation, if that incarnation shut down cleanly.
     previous_epoch: Option<BrokerEpoch>,
-    /// When a controlled shutdown times out.
+    /// The time at which the controlled shutdown times out.
     shutdown_deadline: Option<(Instant, Trail)>,
-    /// The last heartbeat requested the controlled shutdown.
+    /// Whether the last heartbeat requested a controlled shutdown.
     has_requested_shutdown: bool,
-    /// It has read the metadata up to the end, and follows the leaders of its partitions.
+    /// Whether the broker has reached the end of the metadata log and started replicating from leaders.
     follows: bool,
-    /// When the registration times out.
+    /// The time at which the registration times out.
     registration_deadline: Option<(Instant, Trail)>,
     correlation: u32,
     next: NextRequest,
 }
 
-/// What a step in the life of a broker requires of the others of its parts.
+/// The action that the rest of the broker must take after a lifecycle transition.
 #[must_use]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LifecycleStep {
     None,
-    /// It has caught up: it takes its roles, and then asks to be unfenced.
+    /// The broker has caught up, so it must take its roles and then ask to be unfenced.
     TakeRoles,
-    /// It closes its logs, and ends.
+    /// The broker must close its logs and exit.
     ShutDown,
 }
 
@@ -80,10 +83,10 @@ pub(super) enum LifecycleStep {
 enum NextRequest {
     #[default]
     Nothing,
-    /// It sends a request at this time.
+    /// The broker will send a request at the given time.
     Send(Instant, Trail),
     SeekController,
-    /// It waits for an answer.
+    /// The broker is waiting for a response.
     Await {
         server: ProcessId,
         correlation: CorrelationId,
@@ -103,7 +106,7 @@ impl Lifecycle {
         matches!(self.state, LifecycleState::Recovered | LifecycleState::Running | LifecycleState::ShuttingDown)
     }
 
-    /// Whether it accepts connections.
+    /// Returns whether the broker accepts connections.
     pub(super) fn is_port_open(&self) -> bool {
         matches!(self.state, LifecycleState::Running | LifecycleState::ShuttingDown)
     }
@@ -112,19 +115,21 @@ impl Lifecycle {
         self.follows || self.is_caught_up()
     }
 
-    /// Starts to follow leaders if the metadata was read up to the end. Returns whether it just did.
+    /// Allows the broker to follow leaders once it has reached the end of the metadata log. Returns `true` only for the call that
+    /// makes this transition.
     pub(super) fn begin_following(&mut self, is_up_to_date: bool) -> bool {
         let begins = is_up_to_date && !self.may_follow();
         self.follows |= is_up_to_date;
         begins
     }
 
-    /// The next heartbeat of a running broker, which needs no disk; before and after that state it does.
+    /// Returns the next heartbeat deadline if the broker is running. A running broker's heartbeats do not depend on the disk,
+    /// whereas heartbeats in the other states do.
     pub(super) fn next_heartbeat(&self) -> Option<Instant> {
         if self.state == LifecycleState::Running { self.next_deadline() } else { None }
     }
 
-    /// When to send the next request, or to time out.
+    /// Returns the time of the next request or timeout.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let next = match self.next {
@@ -136,24 +141,24 @@ impl Lifecycle {
         next.into_iter().chain(limits.into_iter().flatten().map(|(at, _)| at)).min()
     }
 
-    /// The logs are open: the broker begins to register.
+    /// Starts the registration after the logs have been loaded.
     pub(super) fn begin(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         self.previous_epoch = core.logs.previous_epoch();
         self.registration_deadline = Some((cx.mono().plus(core.setup.config.initial_registration_timeout), cx.trail()));
         self.send(core, cx);
     }
 
-    /// Shuts down. A running broker first asks the controller to move its leaderships.
+    /// Starts a shutdown. A running broker first asks the controller to move its leaderships to other brokers.
     pub(super) fn begin_shutdown(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleStep {
         match self.state {
-            // A broker that was not unfenced leads nothing that the controller would have to move.
+            // A broker that has never been unfenced has no leaderships for the controller to move.
             LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleStep::ShutDown,
             LifecycleState::ShuttingDown => {}
             LifecycleState::Running => {
                 self.state = LifecycleState::ShuttingDown;
                 let timeout = Duration(core.setup.config.broker_heartbeat_interval.0.saturating_mul(SHUTDOWN_INTERVALS));
                 self.shutdown_deadline = Some((cx.mono().plus(timeout), cx.trail()));
-                // With a request in flight, the next heartbeat asks for the shutdown.
+                // If a request is in flight, the next heartbeat will request the shutdown.
                 let is_waiting = matches!(self.next, NextRequest::Await { .. });
                 if !is_waiting {
                     self.send(core, cx);
@@ -163,7 +168,7 @@ impl Lifecycle {
         LifecycleStep::None
     }
 
-    /// Continues if it waited for the controller to be known.
+    /// Sends the next request if the broker was waiting to discover the active controller.
     pub(super) fn seek_controller(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         if let NextRequest::SeekController = self.next {
             self.send(core, cx);
@@ -172,8 +177,8 @@ impl Lifecycle {
 
     pub(super) fn handle_deadline(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleStep {
         let now = cx.mono();
-        // The broker ends although it may still lead partitions: their clients notice the closed connections, and the controller
-        // the missing heartbeats.
+        // Exit even though the broker may still lead partitions. Clients will notice the closed connections, and the controller
+        // will notice the missing heartbeats.
         if let Some((_, trail)) = self.shutdown_deadline.take_if(|(at, _)| *at <= now) {
             cx.resume(trail);
             return LifecycleStep::ShutDown;
@@ -213,7 +218,7 @@ impl Lifecycle {
         response: &Response,
         cx: &mut Context<'_>,
     ) -> LifecycleStep {
-        // An answer that comes after its timeout does not count: the request was sent again.
+        // Ignore a response that arrives after its timeout, because the request has been resent.
         let is_awaited = matches!(self.next, NextRequest::Await { correlation: awaited, .. } if awaited == correlation);
         if !is_awaited {
             return LifecycleStep::None;
@@ -224,7 +229,7 @@ impl Lifecycle {
                 LifecycleStep::None
             }
             Response::BrokerHeartbeat(answer) => self.handle_heartbeat(core, *answer, cx),
-            other => panic!("{:?} is not sent on this connection", other.api()),
+            other => panic!("unexpected {:?} response on the heartbeat connection", other.api()),
         }
     }
 
@@ -236,7 +241,7 @@ impl Lifecycle {
                 self.state = LifecycleState::CatchingUp;
                 self.send(core, cx);
             }
-            // An error is no failure to reach the controller, so there is no growing back-off
+            // An error response means that the controller is reachable, so the backoff does not increase
             // (`scheduleNextCommunicationAfterFailure`).
             Err(_) => self.send_after_interval(core, cx),
         }
@@ -250,8 +255,8 @@ impl Lifecycle {
         match self.state {
             LifecycleState::CatchingUp if answer.is_caught_up => {
                 self.state = LifecycleState::Recovered;
-                // The roles are taken before the next heartbeat asks to be unfenced: an unfenced broker may be elected at once,
-                // and has to be able to serve.
+                // Take the roles before asking to be unfenced, because an unfenced broker can be elected immediately and must be
+                // ready to serve.
                 return LifecycleStep::TakeRoles;
             }
             LifecycleState::CatchingUp => self.send_after(CATCH_UP_INTERVAL, cx),
@@ -264,16 +269,18 @@ impl Lifecycle {
                 self.shutdown_deadline = None;
                 return LifecycleStep::ShutDown;
             }
-            // The answered heartbeat was sent before the shutdown began.
+            // This response is for a heartbeat that was sent before the shutdown began.
             LifecycleState::ShuttingDown if !self.has_requested_shutdown => self.send(core, cx),
-            // Kafka differs: it sends the second heartbeat of a shutdown after 50 ms, the others after the interval.
+            // Kafka differs: Kafka sends the second heartbeat of a shutdown after 50 ms and uses the normal interval only for later
+            // heartbeats.
             LifecycleState::ShuttingDown => self.send_after_interval(core, cx),
-            LifecycleState::Starting => panic!("a heartbeat is sent by a registered broker only"),
+            LifecycleState::Starting => panic!("an unregistered broker must not send heartbeats"),
         }
         LifecycleStep::None
     }
 
-    /// Sends the request that its state requires, as soon as the controller is known.
+    /// Sends a registration or a heartbeat, depending on the state. If the active controller is unknown, defers the request until
+    /// it is known.
     pub(super) fn send(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         let Some(server) = core.metadata.leader() else {
             self.next = NextRequest::SeekController;
@@ -284,7 +291,7 @@ impl Lifecycle {
         let correlation = CorrelationId(self.correlation);
         cx.request(server, Purpose::Heartbeat, correlation, self.request(core, cx));
         let config = &core.setup.config;
-        // A lost heartbeat has to leave time for another one in the same session.
+        // The timeout must leave time to retry a lost heartbeat before the session expires.
         let timeout = config.controller_socket_timeout.min(Duration(config.broker_session_timeout.0 / 2));
         self.next = NextRequest::Await { server, correlation, until: cx.mono().plus(timeout), trail: cx.trail() };
     }
@@ -295,7 +302,8 @@ impl Lifecycle {
             None => BrokerRegistrationRequest {
                 broker,
                 incarnation: cx.incarnation(),
-                // Shows the controller that this broker has lost no records since, and may stay an eligible leader (KIP-966).
+                // The previous epoch proves that the broker shut down cleanly and lost no records, so it can remain an eligible
+                // leader replica (KIP-966).
                 previous_broker_epoch: self.previous_epoch,
                 rack: core.setup.config.broker_rack.clone(),
             }
@@ -303,7 +311,7 @@ impl Lifecycle {
             Some(epoch) => BrokerHeartbeatRequest {
                 broker,
                 epoch,
-                // From this offset the controller decides whether the broker has caught up.
+                // The controller uses this offset to decide whether the broker has caught up.
                 current_metadata_offset: core.metadata.end(),
                 want_fence: !self.is_caught_up(),
                 want_shut_down: self.state == LifecycleState::ShuttingDown,
@@ -313,7 +321,7 @@ impl Lifecycle {
         }
     }
 
-    /// Sends the next heartbeat early, because the controller has to learn something.
+    /// Sends the next heartbeat early to report an urgent change to the controller.
     pub(super) fn send_soon(&mut self, cx: &Context<'_>) {
         if let NextRequest::Send(..) = self.next {
             self.send_after(Duration::ZERO, cx);

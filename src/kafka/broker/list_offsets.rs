@@ -1,6 +1,9 @@
-//! ListOffsets: offsets by position or timestamp.
+//! Handles ListOffsets requests.
 //!
-//! Source: KIP-207, KIP-320; Kafka's `KafkaApis.handleListOffsetRequest`. Called by: the router.
+//! A client can ask a partition's leader for the earliest offset, the latest offset, or the first offset at or after a timestamp.
+//! Consumers use this request to reset their position, and followers use it after an out-of-range fetch.
+//!
+//! Source: KIP-207, KIP-320; Kafka's `KafkaApis.handleListOffsetRequest`.
 
 use super::Broker;
 use super::refusal::emit_refusal;

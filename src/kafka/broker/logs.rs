@@ -1,22 +1,22 @@
-//! The logs of a broker: loading them at a start, choosing a directory for a new one, failing them with their directory, and the
-//! checkpoints in each directory.
+//! Manages a broker's log directories.
 //!
-//! Every directory of `log.dirs` may be on a disk of its own. After one failed call to a disk, its directory is not used any more
-//! in this life, and every replica in it is offline. The metadata log is in the first directory, so the process ends if that one
-//! fails, and if the last one does.
+//! This module loads the logs at startup, chooses a directory for each new log, writes the checkpoints in each directory and
+//! handles disk failures.
 //!
-//! Invariant: a replica is offline if and only if its directory has failed, its log was rejected, or no directory was left to
-//! create it in. A failed directory stays so until the next start.
+//! Each directory in `log.dirs` may be on a separate disk. After a single failed disk operation, the broker stops using that
+//! directory until the next restart, and every replica in the directory goes offline. The process exits if all directories have
+//! failed, or if the first directory fails, because that directory holds the metadata log.
+//!
+//! Invariant: a replica is offline if and only if its directory has failed, its log was rejected, or no directory was available to
+//! create its log. A failed directory stays failed until the next restart.
 //!
 //! Source: Kafka's `LogManager`, `LogDirFailureChannel`, `ReplicaManager.handleLogDirFailure`, `CleanShutdownFileHandler`.
-//! Called by: [`Broker`] at its start and after each of its turns, [`super::roles`] for new logs, [`super::upkeep`] by the
-//! clock.
 //!
-//! Kafka differs: it loads the topics' configurations before the logs, and writes its checkpoints whether they changed or not. It
-//! does not flush the folder after deleting the marker of a clean shutdown, so that a power failure may restore the marker.
+//! Kafka differs: Kafka loads the topic configurations before the logs, and writes its checkpoints even if they have not changed.
+//! Kafka also does not flush the directory after deleting the clean shutdown marker, so a power failure can restore the marker.
 //!
-//! Not modelled: directory ids of brokers (KIP-858; a heartbeat lists the replicas instead), moving a replica between
-//! directories.
+//! Not modeled: moving replicas between directories, and broker directory IDs (KIP-858). Heartbeats list the offline replicas
+//! instead of directory IDs.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -34,14 +34,14 @@ use tribunal_model::event::{Fact, LogFact, ReplicaFact};
 use tribunal_model::files::{FileName, Folder};
 use tribunal_model::ids::{BrokerEpoch, LogDirectory, Offset, TopicPartition};
 
-/// One offset per partition.
+/// The entries of a checkpoint file, with one offset per partition.
 type Entries = Vec<(TopicPartition, Offset)>;
 
 /// The log directories of a broker.
 #[derive(Clone, Debug, Default)]
 pub struct Logs {
     directories: Vec<Directory>,
-    /// Offline replicas without a log here, and the reason.
+    /// The replicas that are offline because their log could not be loaded or created, each with the reason.
     without_log: SortedMap<TopicPartition, Arc<String>>,
     previous_epoch: Option<BrokerEpoch>,
 }
@@ -49,17 +49,17 @@ pub struct Logs {
 #[derive(Clone, Debug, Default)]
 struct Directory {
     has_failed: bool,
-    /// The content of the checkpoints on disk, which are only written if they change.
+    /// The current content of the checkpoint files, which is used to skip writes that would change nothing.
     written: [Entries; 4],
 }
 
-/// A file with one offset for each log in its directory.
+/// A checkpoint file, which stores one offset for each log in a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Checkpoint {
     HighWatermarks,
     RecoveryPoints,
     LogStarts,
-    /// The first dirty offsets of the cleaned logs.
+    /// The first dirty offset of each log that has been cleaned.
     Cleaner,
 }
 
@@ -93,7 +93,7 @@ impl Checkpoint {
 }
 
 impl Logs {
-    /// The broker epoch of the last life, if every directory has the marker of its clean shutdown (KIP-966).
+    /// Returns the broker epoch of the previous incarnation if every directory had its clean shutdown marker (KIP-966).
     #[must_use]
     pub fn previous_epoch(&self) -> Option<BrokerEpoch> {
         self.previous_epoch
@@ -104,7 +104,7 @@ impl Logs {
         self.without_log.contains_key(&partition)
     }
 
-    /// The partition is no longer on this broker.
+    /// Clears the offline status of a partition that is no longer assigned to this broker.
     pub(super) fn forget(&mut self, partition: TopicPartition) {
         self.without_log.remove(&partition);
     }
@@ -119,13 +119,13 @@ impl Logs {
     }
 }
 
-/// The content of the files in a log directory besides the logs.
+/// The content of the top-level files in a log directory.
 struct DirectoryFiles {
     high_watermarks: Entries,
     recovery_points: Entries,
     log_starts: Entries,
     cleaned: Entries,
-    /// The content of the marker of a clean shutdown, if there is one.
+    /// The content of the clean shutdown marker, if the marker exists.
     clean_marker: Option<Bytes>,
 }
 
@@ -145,7 +145,7 @@ impl DirectoryFiles {
 }
 
 impl BrokerCore {
-    /// Loads the logs in every directory of `log.dirs`. Those that cannot be read are offline from the beginning.
+    /// Loads the logs in every directory of `log.dirs`. A replica whose log cannot be read starts out offline.
     pub(super) fn open_logs(&mut self, cx: &mut Context<'_>) {
         let count = self.setup.config.log_dirs.0;
         self.logs.directories = vec![Directory::default(); usize::from(count)];
@@ -158,17 +158,17 @@ impl BrokerCore {
                 Err(fault) => self.take_unread_offline(&inside, &fault, cx),
             }
         }
-        // If a log ends before its recovery point, the old checkpoint must not count for the next records.
+        // If a log now ends before its checkpointed recovery point, the old checkpoint would wrongly mark new records as flushed.
         self.write_checkpoint(Checkpoint::RecoveryPoints, cx);
         let epoch = |mark: &Option<Bytes>| mark.as_deref().and_then(|mark| std::str::from_utf8(mark).ok()?.parse().ok());
         let first = marks.first().and_then(epoch);
-        // One directory without a marker may have lost records, and the controller has to know that
+        // Any directory without a marker may have lost records, so the broker must report an unclean shutdown to the controller
         // (`LogManager.readBrokerEpochFromCleanShutdownFiles`).
         let all_agree = marks.len() == usize::from(count) && marks.iter().all(|mark| epoch(mark) == first);
         self.logs.previous_epoch = first.filter(|_| all_agree).map(BrokerEpoch);
     }
 
-    /// Loads the logs of one directory. Returns the content of the marker of a clean shutdown.
+    /// Loads the logs in one directory and returns the content of its clean shutdown marker.
     fn open_directory(
         &mut self,
         directory: LogDirectory,
@@ -181,7 +181,8 @@ impl BrokerCore {
             recovery_points: read_checkpoint(root, Checkpoint::RecoveryPoints, cx)?,
             log_starts: read_checkpoint(root, Checkpoint::LogStarts, cx)?,
             cleaned: read_checkpoint(root, Checkpoint::Cleaner, cx)?,
-            // Deleted before the logs are loaded, so that a crash while loading counts as an unclean shutdown (KAFKA-10471).
+            // Delete the marker before loading the logs, so that a crash during loading counts as an unclean shutdown
+            // (KAFKA-10471).
             clean_marker: self.remove_clean_marker(root, cx)?,
         };
         for folder in inside {
@@ -199,9 +200,9 @@ impl BrokerCore {
         Ok(files.clean_marker)
     }
 
-    /// The topic's configuration is not known yet: it comes with the metadata.
+    /// Loads one log with the default topic configuration, because the actual configuration only arrives with the metadata.
     fn open_log(&mut self, location: LogLocation, known: Known, cx: &mut Context<'_>) -> Result<(), StorageError> {
-        // Kafka differs: it does not start with two logs of one partition.
+        // Kafka differs: Kafka fails to start if it finds two logs for the same partition.
         if self.partitions.get(location.partition).is_some() {
             let why = format!("{} is a second log of {}", location.folder(), location.partition);
             cx.emit(LogFact::LogRefused { partition: location.partition, why: Arc::new(why) });
@@ -215,7 +216,7 @@ impl BrokerCore {
         Ok(())
     }
 
-    /// Deletes the marker, which is valid for one start: this life may end without a clean shutdown.
+    /// Reads and deletes the clean shutdown marker. The marker is valid for only one startup, because this incarnation may crash.
     fn remove_clean_marker(&self, root: Folder, cx: &mut Context<'_>) -> Result<Option<Bytes>, StorageError> {
         let file = root.file(FileName::CleanShutdown);
         let Some(length) = cx.len(file) else { return Ok(None) };
@@ -227,7 +228,7 @@ impl BrokerCore {
         Ok(Some(mark))
     }
 
-    /// Marks a replica as offline whose log cannot be loaded or created.
+    /// Marks a replica as offline because its log cannot be loaded or created.
     fn take_offline(&mut self, partition: TopicPartition, why: &Arc<String>, cx: &mut Context<'_>) {
         if self.logs.without_log.insert(partition, Arc::clone(why)).is_none() {
             cx.emit(ReplicaFact::ReplicaOffline { partition, why: Arc::clone(why) });
@@ -248,9 +249,9 @@ impl BrokerCore {
         }
     }
 
-    /// Creates the log of a partition if there is none. Returns false if the replica is offline, and cannot take a role.
+    /// Creates the log of a partition if it does not exist. Returns `false` if the replica is offline and cannot take a role.
     pub(super) fn ensure_log(&mut self, partition: TopicPartition, image: &MetadataImage, cx: &mut Context<'_>) -> bool {
-        let topic = image.topic(partition.topic).expect("a topic is written before its partitions");
+        let topic = image.topic(partition.topic).expect("a topic's metadata record precedes those of its partitions");
         if let Some(replica) = self.partitions.get_mut(partition) {
             // The log was loaded before the topic's configuration was known.
             if replica.epoch().is_none() {
@@ -258,7 +259,7 @@ impl BrokerCore {
             }
             return true;
         }
-        // Kafka keeps such a replica offline until the next start, instead of beginning with an empty log elsewhere.
+        // Like Kafka, keep the replica offline until the next restart instead of creating an empty log in another directory.
         if self.logs.is_offline(partition) {
             return false;
         }
@@ -276,7 +277,7 @@ impl BrokerCore {
         }
     }
 
-    /// The working directory with the fewest logs; of several, the first.
+    /// Returns the live directory with the fewest logs. If several directories are tied, returns the first.
     fn emptiest_directory(&self) -> Option<LogDirectory> {
         let mut live = self.logs.live();
         let first = live.next()?;
@@ -289,7 +290,7 @@ impl BrokerCore {
         LogLocation { directory, partition, folder_sync: self.setup.variants.folder_sync }
     }
 
-    /// The offline replicas, which heartbeats report to the controller.
+    /// Returns the offline replicas, which the broker reports to the controller in its heartbeats.
     pub(super) fn offline_replicas(&self) -> Vec<TopicPartition> {
         let has_failed = self.logs.directories.iter().any(|directory| directory.has_failed);
         let failed = self.partitions.iter().filter(|replica| has_failed && replica.is_offline()).map(Partition::partition);
@@ -298,7 +299,8 @@ impl BrokerCore {
         offline
     }
 
-    /// Writes one checkpoint in every working directory, if it has changed. A failure takes the directory offline.
+    /// Writes the given checkpoint in every live directory in which its content has changed. A failed write takes the directory
+    /// offline.
     pub(super) fn write_checkpoint(&mut self, which: Checkpoint, cx: &mut Context<'_>) {
         for directory in self.logs.live() {
             let inside = self.partitions.iter().filter(|replica| replica.log().directory() == directory);
@@ -312,7 +314,7 @@ impl BrokerCore {
                 Checkpoint::Cleaner => cleaned,
             };
             let file = Folder::Root(directory).file(which.name());
-            // Checkpoints are replaced as a whole, so an unchanged one need not be written.
+            // Each write replaces the whole file, so skip the write if nothing has changed.
             if *written == now || checkpoint::write(file, &now, self.setup.variants.folder_sync, cx).is_err() {
                 continue;
             }
@@ -321,7 +323,7 @@ impl BrokerCore {
         }
     }
 
-    /// Flushes the logs that have been unflushed for `flush.ms`.
+    /// Flushes the logs that have not been flushed for `flush.ms`.
     pub(super) fn flush_old(&mut self, cx: &mut Context<'_>) {
         let is_due = |replica: &&Partition| replica.log().is_flush_due(cx.mono()) && !replica.is_offline();
         let due: Vec<_> = self.partitions.iter().filter(is_due).map(Partition::partition).collect();
@@ -334,8 +336,10 @@ impl BrokerCore {
 }
 
 impl Broker {
-    /// Called after each turn. A truncated log has a lower recovery point, and the old checkpoint must not count for the next
-    /// records. Disk failures take their directories offline.
+    /// Updates the checkpoints and handles disk failures at the end of each step.
+    ///
+    /// A truncation lowers a log's recovery point, and the old checkpoint would wrongly mark new records as flushed. A disk failure
+    /// takes the affected log directory offline.
     pub(super) fn settle_disks(&mut self, cx: &mut Context<'_>) {
         let is_cut = |fact: &Fact| matches!(fact, Fact::Log(LogFact::LogTruncated { .. } | LogFact::LogStartAdvanced { .. }));
         if cx.has_emitted(is_cut) {
@@ -369,7 +373,7 @@ impl Broker {
             let Some(replica) = self.core.partitions.get_mut(partition) else { continue };
             replica.become_offline(fault, cx);
             self.replicator.forget(partition, cx);
-            // Waiting requests are answered now, with KAFKA_STORAGE_ERROR.
+            // Complete delayed requests immediately with KAFKA_STORAGE_ERROR.
             let change = RoleChange { announced: Some(cx.latest()), stopped_leading: true, high_watermark: None };
             self.release_changed(partition, change, cx);
         }
@@ -378,12 +382,12 @@ impl Broker {
         } else if self.core.logs.live().next().is_none() {
             cx.halt(format!("every log directory has failed: {fault}"));
         }
-        // The sooner the controller knows, the sooner other brokers lead these partitions.
+        // Notify the controller immediately, so that it can elect new leaders for these partitions.
         self.lifecycle.send_soon(cx);
     }
 
-    /// The end of a clean shutdown: flushes everything, and writes the marker with the broker epoch (KIP-966). A directory that
-    /// fails meanwhile gets no marker.
+    /// Flushes all logs and writes the clean shutdown marker, which contains the broker epoch (KIP-966). A directory that fails
+    /// during the shutdown gets no marker.
     pub(super) fn close_logs(&mut self, cx: &mut Context<'_>) {
         let epoch = self.lifecycle.epoch();
         let all: Vec<_> = self.core.partitions.iter().filter(|replica| !replica.is_offline()).map(Partition::partition).collect();
@@ -392,25 +396,26 @@ impl Broker {
                 replica.flush(cx);
             }
         }
-        // After the flush: a recovery point beyond what is on disk would keep the next start from scanning records that may be
-        // damaged.
+        // Write the checkpoints after the flush. If a recovery point were ahead of the flushed data, the next recovery would skip
+        // records that may be corrupt.
         for which in [Checkpoint::RecoveryPoints, Checkpoint::LogStarts, Checkpoint::HighWatermarks] {
             self.core.write_checkpoint(which, cx);
         }
-        // Before the markers: a directory that failed during the flush must not get one.
+        // Handle failures first, because a directory that failed during the flush must not get a marker.
         self.handle_disk_failures(cx);
         let content = Bytes::from(epoch.map_or(String::new(), |epoch| epoch.0.to_string()));
         for directory in self.core.logs.live() {
             let file = Folder::Root(directory).file(FileName::CleanShutdown);
             let written = checkpoint::replace(file, content.clone(), self.core.setup.variants.folder_sync, cx);
             if written.is_err() {
-                continue; // its directory fails after this turn, and the next start scans it
+                continue; // Without a marker, the next startup will verify this directory.
             }
         }
     }
 }
 
-/// Reads a checkpoint. A damaged one counts as empty, so that the logs are scanned as a whole. Errors: the disk's.
+/// Reads a checkpoint. A corrupt checkpoint is treated as empty, so that recovery verifies the logs completely. Returns an error if
+/// the disk fails.
 fn read_checkpoint(root: Folder, which: Checkpoint, cx: &mut Context<'_>) -> Result<Entries, StorageError> {
     match checkpoint::read(root.file(which.name()), cx) {
         Err(StorageError::Corrupt { .. }) => Ok(Vec::new()),

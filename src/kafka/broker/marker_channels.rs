@@ -1,12 +1,12 @@
-//! Sends the markers of transactions that are coordinated here to the leaders of their partitions, one of which may be this broker.
+//! Sends transaction markers from this broker's transaction coordinator to the partition leaders, which may include this broker.
 //!
-//! Markers that several transactions need at one time share a request. Each broker has one request at a time: the others wait until it
-//! is answered, or given up after `request.timeout.ms`. So a leader that answers none holds up all transactions that wrote there.
+//! Markers that are pending for the same leader are batched into one WriteTxnMarkers request. Only one request is in flight to each
+//! broker, and later requests wait until that request completes or exceeds `request.timeout.ms`. An unresponsive leader therefore
+//! delays every transaction that wrote to its partitions.
 //!
-//! Invariant: the coordinator hears of every marker once, answered or lost.
+//! Invariant: the coordinator is notified exactly once for each marker, either of the response or of the loss of the request.
 //!
-//! Source: Kafka's `TransactionMarkerChannelManager.generateRequests`, `InterBrokerSendThread`. Called by: `coordination`, `transactions`,
-//! [`Broker`].
+//! Source: Kafka's `TransactionMarkerChannelManager.generateRequests`, `InterBrokerSendThread`.
 
 use std::collections::VecDeque;
 
@@ -20,10 +20,10 @@ use tribunal_model::protocol::{Response, WriteTxnMarkersRequest};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// The time that a thread needs to wake up. Markers that come meanwhile share a request.
+/// The simulated wake-up latency of the sender thread. Markers that are queued during this time share a request.
 const WAKE_UP: Duration = Duration(100);
 
-/// A request, and why it is sent.
+/// The markers of one request, together with the trail of events that caused the request.
 type Batch = (Trail, Vec<MarkerToSend>);
 
 #[derive(Clone, Debug, Default)]
@@ -38,7 +38,7 @@ struct MarkerChannel {
 pub struct MarkerChannels {
     correlation: u32,
     by_leader: SortedMap<BrokerId, MarkerChannel>,
-    /// When the sending thread is awake, and what woke it.
+    /// The time at which the sender thread wakes up, and the cause of the wake-up.
     wake_up: Option<(Instant, Trail)>,
 }
 
@@ -54,17 +54,18 @@ impl MarkerChannels {
         self.wake_up.get_or_insert_with(|| (cx.mono().plus(WAKE_UP), cx.trail()));
     }
 
-    /// Makes one request of all markers that wait for a broker.
+    /// Combines the queued markers for each broker into one request.
     fn generate_requests(&mut self, trail: Trail) {
         for channel in self.by_leader.values_mut().filter(|channel| !channel.queued.is_empty()) {
             let mut markers = std::mem::take(&mut channel.queued);
-            // Kafka has a queue for each partition of `__transaction_state`. The order decides which marker is the last one.
+            // Sort by `__transaction_state` partition, because Kafka has one queue for each of those partitions. The order
+            // determines which marker is last in the request.
             markers.sort_by_key(|marker| marker.shard);
             channel.unsent.push_back((trail, markers));
         }
     }
 
-    /// Sends the next request to each broker that has none.
+    /// Sends the next request to each broker that has no request in flight.
     fn send(&mut self, until: Instant, cx: &mut Context<'_>) {
         for (leader, channel) in self.by_leader.iter_mut().filter(|(_, channel)| channel.in_flight.is_none()) {
             let Some((trail, batch)) = channel.unsent.pop_front() else { continue };
@@ -86,7 +87,7 @@ impl Broker {
 
     pub(super) fn handle_markers_response(&mut self, from: ProcessId, response: &Response, cx: &mut Context<'_>) {
         let Response::WriteTxnMarkers(response) = response else {
-            unreachable!("markers were answered with API {}", response.api() as u8)
+            unreachable!("expected a WriteTxnMarkers response, got API {}", response.api() as u8)
         };
         let mut channels = self.transactions.markers.by_leader.iter_mut();
         let channel = channels.find(|(leader, _)| ProcessId::Broker(**leader) == from).map(|(_, channel)| channel);
@@ -99,7 +100,8 @@ impl Broker {
         self.send_markers(cx);
     }
 
-    /// The connection to a broker was closed: what waits for it is lost as well, and gets together into the next request.
+    /// Handles a closed connection by failing both the in-flight and the unsent requests for that broker. The retried markers are
+    /// batched into the next request.
     pub(super) fn handle_markers_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) {
         let ProcessId::Broker(leader) = from else { return };
         let Some(channel) = self.transactions.markers.by_leader.get_mut(&leader) else { return };

@@ -1,12 +1,12 @@
-//! Metadata: the cluster as this broker knows it.
+//! Handles Metadata requests, which clients use to discover brokers and partition leaders.
 //!
-//! A requested topic that does not exist is created if client and broker allow it; the answer is UNKNOWN_TOPIC_OR_PARTITION all
-//! the same.
+//! If a requested topic does not exist and both the client and the broker allow automatic creation, the broker asks the controller
+//! to create the topic. The response still reports UNKNOWN_TOPIC_OR_PARTITION.
 //!
-//! Invariant: the answer is this broker's image, which may lag; the leader epochs in it show how old it is. Before the broker has
-//! first caught up with the metadata it knows no topics, as in Kafka.
+//! Invariant: the response reflects this broker's metadata image, which may be stale. Clients can detect stale metadata from the
+//! leader epochs. As in Kafka, the broker reports no topics until it has caught up with the metadata log for the first time.
 //!
-//! Source: Kafka's `KafkaApis.getTopicMetadata`, `KRaftMetadataCache`. Called by: the router.
+//! Source: Kafka's `KafkaApis.getTopicMetadata`, `KRaftMetadataCache`.
 
 use std::sync::Arc;
 
@@ -20,7 +20,7 @@ use tribunal_model::ids::{BrokerSet, PartitionIndex, TopicId};
 use tribunal_model::protocol::{MetadataPartition, MetadataRequest, MetadataResponse, MetadataTopic};
 
 impl Handler<MetadataRequest> for Broker {
-    /// Answers from the image. A request for all topics creates none.
+    /// Builds the response from the metadata image. A request for all topics never creates a topic.
     fn handle(&mut self, request: MetadataRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let is_ready = self.lifecycle.is_caught_up();
         if request.may_create && !request.all && self.core.setup.config.auto_create_topics {
@@ -28,7 +28,7 @@ impl Handler<MetadataRequest> for Broker {
             let is_missing = |name: &&str| image.topic_by_name(name).is_none() && is_legal_topic_name(name);
             self.create_topics_on_demand(request.topics.iter().map(String::as_str).filter(is_missing), cx);
         }
-        // Without brokers in it, clients ignore the answer and ask another broker (`NetworkClient.DefaultMetadataUpdater`).
+        // Clients ignore a response that lists no brokers and ask another broker instead (`NetworkClient.DefaultMetadataUpdater`).
         let brokers = if is_ready { self.core.image.alive() } else { BrokerSet::EMPTY };
         let mut topics: Vec<_> = request.topics.iter().map(|name| self.describe_topic(name, is_ready)).collect();
         if request.all && is_ready {
@@ -53,7 +53,7 @@ impl Broker {
 }
 
 fn describe_partition(partition: PartitionIndex, facts: &PartitionFacts, alive: BrokerSet) -> MetadataPartition {
-    // A fenced leader cannot be reached. The epoch is returned nevertheless, so that clients can compare it.
+    // Omit a fenced leader, because clients cannot reach it. Return the epoch anyway, so that clients can detect stale metadata.
     let leader = facts.leader.filter(|leader| alive.contains(*leader));
     MetadataPartition {
         partition,

@@ -1,35 +1,41 @@
-//! A broker: serves clients and followers, replicates from other leaders, and acts on the metadata log as far as it has read it.
+//! The Kafka broker, which stores partition replicas and serves clients and other brokers.
 //!
-//! * `core`: what all parts share.
-//! * [`router`]: the dispatch of requests. One file per API: [`produce`], [`fetch`], [`list_offsets`],
-//!   [`offset_for_leader_epoch`], [`metadata`], `delete_records`, `describe_configs`; [`forwarding`] passes requests on to the
-//!   controller.
-//! * `security`: passwords and rights, before the dispatch.
-//! * `coordination`: FindCoordinator. [`groups`], `transactions`: the coordinators of groups and of transactions.
-//! * `verification`: whether a batch may begin a transaction. `peers`: the requests to other brokers about transactions.
-//! * `auto_topics`: topics that are created on demand. `producer_ids`: the identities of idempotent producers.
-//! * [`release`]: completing requests that wait.
-//! * `shutdown`: the end of a clean shutdown.
-//! * [`lifecycle`]: registration and heartbeats. A broker leads no partition before it is registered and has caught up with the
-//!   metadata.
-//! * `dynamic`: dynamic configuration.
-//! * `source`: where the metadata comes from, and how it is applied.
-//! * [`roles`]: what changes of the metadata mean for the replicas here.
-//! * [`logs`]: loading, creating and failing the logs on the disks; the checkpoints.
-//! * [`replicator`]: one fetcher per leader.
-//! * [`alter_partition`]: sending ISR proposals to the controller.
-//! * `retention`, `cleaner`: deletion and compaction of logs.
-//! * [`upkeep`]: periodic tasks: the ISR check, the high-watermark checkpoint.
+//! At startup, a broker loads its logs from disk, registers with the controller and starts reading the metadata log. The metadata
+//! assigns replicas to the broker and specifies which of them are leaders. A broker does not lead any partition until it has
+//! registered and caught up with the metadata. After that, the broker sends regular heartbeats, and the controller fences the
+//! broker and elects other leaders if the heartbeats stop.
 //!
-//! Invariant: it acts on its own image of the metadata, which may lag: it rejects requests for partitions that it does not lead
-//! there, and serves those that it still leads there.
+//! As a leader, the broker appends the records from Produce requests and serves Fetch requests from consumers and followers. The
+//! broker tracks each follower's progress, advances the high watermark and proposes ISR changes to the controller. A request that
+//! cannot be completed yet, such as a Produce request with `acks=all`, waits in the purgatory. As a follower, the broker runs one
+//! fetcher for each leader and appends the fetched records to its own logs.
 //!
-//! Source: Kafka's `BrokerServer`, `KafkaApis`, `ReplicaManager`. Called by: `node`.
+//! The broker also hosts the group coordinator and the transaction coordinator, and forwards administrative requests to the
+//! controller. Periodic tasks remove lagging followers from the ISR, write checkpoints, and apply retention and compaction.
 //!
-//! Not modelled: several listeners, quotas, fetch sessions (KIP-227), request queues and threads.
+//! Invariant: a broker acts only on its own metadata image, which may be stale. The broker serves the partitions that it leads
+//! according to that image, even if the controller has since elected another leader, and rejects requests for other partitions.
 //!
-//! Tests: situations in `tests/machines/golden/replica-cluster`, `tests/machines/golden/recovery_broker`,
-//! `tests/machines/cluster.rs`, `tests/machines/broker_keeping.rs`; laws in `tests/machines/properties/metadata_log.rs`,
+//! Source: Kafka's `BrokerServer`, `KafkaApis`, `ReplicaManager`.
+//!
+//! Not modeled: multiple listeners, quotas, fetch sessions (KIP-227), request queues and threads.
+//!
+//! * `core` holds the state that all components share.
+//! * `security` authenticates and authorizes each request, and [`router`] then dispatches the request.
+//! * [`produce`], [`fetch`], [`list_offsets`], [`offset_for_leader_epoch`], [`metadata`], `delete_records` and `describe_configs`
+//!   each handle one API.
+//! * [`forwarding`] forwards requests to the controller, and [`release`] completes delayed requests.
+//! * `coordination` handles FindCoordinator requests. [`groups`] and `transactions` host the two coordinators.
+//! * `verification` checks whether a batch may start a transaction, and `peers` sends those checks to other brokers.
+//! * `auto_topics` creates topics automatically, and `producer_ids` assigns IDs to idempotent producers.
+//! * [`lifecycle`] handles registration and heartbeats, and `shutdown` completes a clean shutdown.
+//! * `source` receives and applies metadata. [`roles`] updates the local replicas, and `dynamic` updates the configuration.
+//! * [`logs`] manages the log directories and their checkpoints.
+//! * [`replicator`] fetches from leaders, and [`alter_partition`] sends ISR proposals to the controller.
+//! * [`upkeep`] schedules the periodic tasks, including `retention` and the log `cleaner`.
+//!
+//! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/golden/recovery_broker`,
+//! `tests/machines/cluster.rs`, `tests/machines/broker_keeping.rs`; property tests in `tests/machines/properties/metadata_log.rs`,
 //! `tests/machines/properties/view.rs`.
 
 pub mod alter_partition;
@@ -97,7 +103,7 @@ pub struct BrokerSetup {
     pub controllers: Vec<ProcessId>,
     pub config: BrokerConfig,
     pub topic_defaults: TopicConfig,
-    /// Which historical versions of Kafka's rules apply.
+    /// The variants that select historical Kafka behavior.
     pub variants: Variants,
     /// The replication rules that an experiment can replace.
     pub rules: Rules,
@@ -122,14 +128,14 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// A broker before its first turn, in which it reads its disks.
+    /// Creates a broker that has not started yet. The broker reads its disks in its first step.
     #[must_use]
     pub fn new(setup: BrokerSetup) -> Self {
         let observer = ObserverSetup { me: setup.me, voters: setup.controllers.clone(), config: setup.config.clone() };
         Self::with_source(setup, MetadataSource::Fetched(Box::new(Observer::new(observer))))
     }
 
-    /// A broker in the same process as a controller, which passes the metadata to it ([`Broker::take_metadata`]).
+    /// Creates a broker that shares a process with a controller and receives its metadata through [`Broker::take_metadata`].
     #[must_use]
     pub fn combined(setup: BrokerSetup) -> Self {
         Self::with_source(setup, MetadataSource::HandedIn { end: Offset::ZERO, leader: None })
@@ -154,13 +160,13 @@ impl Broker {
         }
     }
 
-    /// The metadata as far as this broker has applied it.
+    /// Returns the metadata that this broker has applied so far.
     #[must_use]
     pub fn image(&self) -> &MetadataImage {
         &self.core.image
     }
 
-    /// Its effective configuration.
+    /// Returns the broker's effective configuration.
     #[must_use]
     pub fn config(&self) -> &BrokerConfig {
         &self.core.setup.config
@@ -173,7 +179,7 @@ impl Broker {
 
     fn handle_message(&mut self, message: Message, cx: &mut Context<'_>) {
         match message {
-            // Kafka's broker opens its port when it is unfenced for the first time; before, connections are refused.
+            // A Kafka broker refuses connections until it has been unfenced for the first time.
             Message::Request { reply_to, .. } if !self.lifecycle.is_port_open() => cx.disconnect(reply_to),
             Message::Request { reply_to, request, .. } if cx.peer().is_some() => self.route_guarded(reply_to, request, cx),
             Message::Request { from: _, reply_to, request } => self.route(reply_to, request, cx),
@@ -215,7 +221,7 @@ impl Broker {
             | Purpose::Producer
             | Purpose::Service(_)
             | Purpose::ServiceCoordinator(_) => {
-                panic!("a broker has no connection of this kind")
+                panic!("a broker never opens a connection for this purpose")
             }
         }
     }
@@ -238,7 +244,7 @@ impl Broker {
             | Purpose::Producer
             | Purpose::Service(_)
             | Purpose::ServiceCoordinator(_) => {
-                panic!("a broker has no connection of this kind")
+                panic!("a broker never opens a connection for this purpose")
             }
         }
     }
@@ -248,7 +254,7 @@ impl Broker {
         self.live_on(step, cx);
     }
 
-    /// Does what the broker's life requires of all its parts.
+    /// Performs the broker-wide action that a lifecycle transition requires.
     fn live_on(&mut self, step: LifecycleStep, cx: &mut Context<'_>) {
         match step {
             LifecycleStep::None => {}
@@ -260,7 +266,7 @@ impl Broker {
         }
     }
 
-    /// Handles all timers. Those that are not due do nothing.
+    /// Runs every timer that is due.
     fn handle_deadline(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
         if self.core.metadata.next_deadline().is_some_and(|at| at <= now) {
@@ -270,7 +276,7 @@ impl Broker {
             self.follow_metadata(cx);
         }
         self.create_waiting_logs(cx);
-        // New metadata comes first: the other timers act on the newest roles.
+        // Metadata was applied first, so the remaining timers see the latest roles.
         self.release_expired(cx);
         self.handle_heartbeat_deadline(cx);
         self.handle_replication_deadline(cx);
@@ -294,14 +300,14 @@ impl Machine for Broker {
                 let step = self.lifecycle.begin_shutdown(&self.core, cx);
                 self.live_on(step, cx);
             }
-            Input::Command(_) => panic!("the scenario gives such commands to clients only"),
+            Input::Command(_) => panic!("scenarios send this command only to clients"),
         }
         self.settle_disks(cx);
         self.guard.amend_replies(cx);
     }
 
-    /// In Kafka heartbeats have their own thread and connection, which need no disk: a broker whose disk hangs stays registered,
-    /// and keeps leading partitions that it cannot serve.
+    /// Returns the next heartbeat deadline. In Kafka, heartbeats use a dedicated thread and connection and do not touch the disk. A
+    /// broker with a stalled disk therefore stays registered and keeps leading partitions that it cannot serve.
     fn next_heartbeat(&self) -> Option<Instant> {
         self.lifecycle.next_heartbeat()
     }
@@ -319,7 +325,7 @@ impl Machine for Broker {
             self.transactions.next_deadline(),
             self.new_partitions.next_deadline(),
         ];
-        // After every turn. Plain numbers are compared without a branch.
+        // This method runs after every step, so compare plain numbers instead of options to avoid branches.
         let never = Instant(u64::MAX);
         Some(deadlines.into_iter().fold(never, |first, at| first.min(at.unwrap_or(never)))).filter(|first| *first != never)
     }

@@ -1,6 +1,9 @@
-//! OffsetForLeaderEpoch: the end offset of a leader epoch in the leader's log, by which a reader notices a truncation.
+//! Handles OffsetForLeaderEpoch requests.
 //!
-//! Source: KIP-101, KIP-279, KIP-320; Kafka's `ReplicaManager.lastOffsetForLeaderEpoch`. Called by: the router.
+//! The leader returns the offset at which a given leader epoch ends in its log. A consumer or follower compares that offset with
+//! its own position to detect that the log has been truncated.
+//!
+//! Source: KIP-101, KIP-279, KIP-320; Kafka's `ReplicaManager.lastOffsetForLeaderEpoch`.
 
 use super::Broker;
 use super::refusal::emit_refusal;
@@ -38,7 +41,8 @@ impl Broker {
 
     fn look_up_epoch(&self, item: &OffsetForLeaderPartition) -> Result<Option<DivergingEpoch>, ErrorCode> {
         let replica = self.core.partitions.get(item.partition).ok_or_else(|| self.absence(item.partition))?;
-        // Only the leader with the reader's epoch may answer: another log may have other epochs (KIP-320).
+        // Only the leader of the epoch that the client expects may respond, because another replica's log may contain different
+        // epochs (KIP-320).
         replica.leading(item.current_leader_epoch)?;
         Ok(replica.end_of_epoch(item.leader_epoch))
     }

@@ -1,9 +1,11 @@
-//! A broker's questions to other brokers whether a partition is in a transaction. A broker may be its own peer.
+//! Sends the AddPartitionsToTxn requests with which a leader verifies that a partition belongs to a transaction.
 //!
-//! Invariant: every request is answered or lost, once. A request that is not answered in time closes the connection, and all requests on
-//! it are lost.
+//! Each request goes to the broker that hosts the transaction coordinator, which may be this broker.
 //!
-//! Source: Kafka's `AddPartitionsToTxnManager`. Called by: `transactions`, `verification`, [`Broker`].
+//! Invariant: every request either gets a response or is reported as lost, exactly once. If a request times out, the broker closes
+//! the connection, and all requests on that connection are lost.
+//!
+//! Source: Kafka's `AddPartitionsToTxnManager`.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -19,7 +21,7 @@ struct InFlightPeerRequest {
     to: BrokerId,
     until: Instant,
     trail: Trail,
-    /// The request of a producer that waits for the answer.
+    /// The producer request that is waiting for the verification result.
     waiting: ReplyTo,
 }
 
@@ -49,12 +51,12 @@ impl Broker {
     pub(super) fn handle_peer_response(&mut self, correlation: CorrelationId, response: &Response, cx: &mut Context<'_>) {
         let Some(sent) = self.transactions.peers.in_flight.remove(&correlation) else { return };
         let Response::AddPartitionsToTxn(response) = response else {
-            unreachable!("a question about a transaction was answered with API {}", response.api() as u8)
+            unreachable!("expected an AddPartitionsToTxn response, got API {}", response.api() as u8)
         };
         self.finish_verification(sent.waiting, Some(&response.partitions), cx);
     }
 
-    /// The connection to a broker was closed.
+    /// Fails the verification requests that were in flight on a closed connection.
     pub(super) fn handle_peer_disconnect(&mut self, from: ProcessId, cx: &mut Context<'_>) {
         let in_flight = std::mem::take(&mut self.transactions.peers.in_flight);
         let (lost, kept): (SortedMap<_, _>, SortedMap<_, _>) =

@@ -1,9 +1,12 @@
-//! Produce: appends to partitions that this broker leads; with acks=all answers when the records are committed.
+//! Handles Produce requests.
 //!
-//! Invariant: with acks=all a producer gets a success only after the high watermark has passed the records, and if the ISR was
-//! large enough both before the append and at the time of the answer.
+//! The leader appends each batch to its log. With `acks=0`, the broker sends no response, and with `acks=1`, it responds
+//! immediately after the append. With `acks=all`, the request waits until the records are committed.
 //!
-//! Source: Kafka's `KafkaApis.handleProduceRequest`, `ReplicaManager.appendRecords`. Called by: the router.
+//! Invariant: with `acks=all`, the producer receives a successful response only after the high watermark has passed the records,
+//! and only if the ISR was large enough both before the append and at the time of the response.
+//!
+//! Source: Kafka's `KafkaApis.handleProduceRequest`, `ReplicaManager.appendRecords`.
 
 use super::Broker;
 use super::refusal::{absence, emit_refusal, leader_hint};
@@ -21,7 +24,7 @@ use tribunal_model::time::Duration;
 
 impl Handler<ProduceRequest> for Broker {
     fn handle(&mut self, request: ProduceRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
-        // Only transactions have to be verified, and most producers have none.
+        // Only requests from transactional producers need verification.
         if request.transactional_id.is_some() {
             self.verify(reply_to, request.into(), cx);
         } else {
@@ -32,10 +35,11 @@ impl Handler<ProduceRequest> for Broker {
 
 impl Broker {
     // ANCHOR: handle-produce
-    /// Appends every batch of the request. The answer is sent at once, when all is committed, or never (acks=0).
+    /// Appends every batch in the request. The broker responds immediately with `acks=1`, after the records are committed with
+    /// `acks=all`, and never with `acks=0`.
     ///
-    /// A producer with acks=0 expects no answer. If any of its batches is rejected, the connection is closed: then the producer
-    /// requests metadata, and finds the new leader.
+    /// If a batch with `acks=0` is rejected, the broker closes the connection, which makes the producer refresh its metadata and
+    /// find the new leader.
     ///
     /// Nothing is appended to the partitions in `unverified` (see `verification`).
     pub(super) fn append_produced(
@@ -72,7 +76,7 @@ impl Broker {
     }
     // ANCHOR_END: handle-produce
 
-    /// Appends one batch, and completes the fetches that waited for it.
+    /// Appends one batch and completes the fetches that were waiting for new records.
     fn append(&mut self, item: &ProducePartition, acks: Acks, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
         let absence = self.absence(item.partition);
         let replica = self.core.partitions.get_mut(item.partition).ok_or(absence)?;
@@ -81,7 +85,7 @@ impl Broker {
         Ok(appended)
     }
 
-    /// Completes the requests that waited for an append.
+    /// Completes the requests that were waiting for an append.
     pub(super) fn after_append(&mut self, partition: TopicPartition, appended: &Appended, cx: &mut Context<'_>) {
         self.upkeep.flush_rolled_soon(partition, &self.core, cx);
         self.release_appended(partition, appended.event, cx);
@@ -91,7 +95,7 @@ impl Broker {
     }
 
     pub(super) fn answer_or_park(&mut self, mut produce: ParkedProduce, timeout: Duration, cx: &mut Context<'_>) {
-        // If the ISR is only the leader, or has the records already, nothing has to be waited for.
+        // There is no need to wait if the leader is the only ISR member or the ISR already has the records.
         if try_complete(&mut produce, &self.core.partitions, &self.core.image, cx) {
             cx.reply(produce.reply_to, produce.into_response());
         } else {
@@ -100,7 +104,7 @@ impl Broker {
     }
 
     fn produced(&self, partition: TopicPartition, appended: &Appended) -> ProducedPartition {
-        let replica = self.core.partitions.get(partition).expect("this replica was appended to in this turn");
+        let replica = self.core.partitions.get(partition).expect("the replica was just appended to");
         ProducedPartition {
             partition,
             result: Ok(appended.base),
@@ -111,7 +115,8 @@ impl Broker {
     }
 }
 
-/// Completes the partitions whose records are committed, or that are no longer led here. Returns true if none is left.
+/// Completes each partition whose records are committed or that this broker no longer leads. Returns `true` if no partition is
+/// still pending.
 pub(super) fn try_complete(
     parked: &mut ParkedProduce,
     partitions: &Partitions,
@@ -126,10 +131,10 @@ pub(super) fn try_complete(
             |replica| replica.commitment(item.last.next()).map(|outcome| outcome.map(|isr| (isr, replica))),
         );
         let Some(outcome) = outcome else { return true };
-        let entry = answer.get_mut(item.place).expect("an open partition has an entry in the answer");
+        let entry = answer.get_mut(item.place).expect("a pending partition has an entry in the response");
         match outcome {
             Ok((isr, replica)) => emit_committed(entry, item.last, isr, replica, cx),
-            // The records are in the log and may still be committed: for the producer the outcome is unknown.
+            // The records are in the log and may still be committed, so the producer cannot know the outcome.
             Err(code) => {
                 emit_refusal(ApiKey::Produce, item.partition, code, cx);
                 *entry = not_produced(item.partition, code, partitions, image);
@@ -140,7 +145,7 @@ pub(super) fn try_complete(
     open.is_empty()
 }
 
-/// The answer for a partition whose append was rejected, or whose outcome is unknown.
+/// Builds the error response for a partition whose append was rejected or has an unknown outcome.
 pub(super) fn not_produced(
     partition: TopicPartition,
     code: ErrorCode,
@@ -157,7 +162,7 @@ pub(super) fn not_produced(
 }
 
 fn emit_committed(entry: &ProducedPartition, last: Offset, isr: BrokerSet, replica: &Partition, cx: &mut Context<'_>) {
-    let base = entry.result.expect("an open partition was appended to");
+    let base = entry.result.expect("the append to a pending partition succeeded");
     let min_insync = u32::try_from(replica.effective_min_isr()).expect("there are at most 64 brokers");
     cx.emit(ReplicaFact::ProduceCommitted { partition: entry.partition, base, last, isr, min_insync });
 }

@@ -1,9 +1,11 @@
-//! Gets blocks of producer ids from the controller, and gives one to each idempotent producer that asks.
+//! Assigns producer IDs to idempotent producers.
 //!
-//! Source: KIP-730; Kafka's `RPCProducerIdManager`, `TransactionCoordinator.handleInitProducerId`. Called by: the router;
-//! `alter_partition`, which receives the controller's answers.
+//! The broker requests a block of IDs from the controller and hands out one ID for each InitProducerId request.
 //!
-//! Kafka differs: it requests the next block when a tenth of the ids is left; here when the last one is given.
+//! Source: KIP-730; Kafka's `RPCProducerIdManager`, `TransactionCoordinator.handleInitProducerId`.
+//!
+//! Kafka differs: Kafka requests the next block when 10% of the IDs remain, whereas this broker waits until it has assigned the
+//! last ID.
 
 use super::Broker;
 use crate::coordinator::producer_ids::ProducerIds;
@@ -13,16 +15,16 @@ use tribunal_model::ids::{CorrelationId, ProducerEpoch, ProducerIdentity};
 use tribunal_model::protocol::{AllocateProducerIdsRequest, AllocateProducerIdsResponse, InitProducerIdResponse};
 use tribunal_model::time::Instant;
 
-/// The ids that this broker may give, and the request for more.
+/// The producer IDs that this broker can assign, and any pending request for more IDs.
 #[derive(Clone, Debug, Default)]
 pub struct ProducerIdSource {
     pub(super) free: ProducerIds,
-    /// The request for the next block, and when it counts as lost.
+    /// The correlation ID and timeout of the request for the next block.
     in_flight: Option<(CorrelationId, Instant)>,
 }
 
 impl Broker {
-    /// Answers with a new id. Without one the producer has to ask again, like one that comes while a coordinator is loading.
+    /// Responds with a new producer ID. If no ID is available, the producer must retry, as it would while a coordinator is loading.
     pub(super) fn handle_init_producer_id(&mut self, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let id = self.producer_ids.free.take();
         self.refill_producer_ids(cx);
@@ -30,7 +32,7 @@ impl Broker {
         cx.reply(reply_to, InitProducerIdResponse { result }.into());
     }
 
-    /// Asks for the next block when the present one is used up.
+    /// Requests the next block if the current block is exhausted.
     pub(super) fn refill_producer_ids(&mut self, cx: &mut Context<'_>) {
         if self.producer_ids.free.is_used_up() {
             self.request_producer_ids(cx);
@@ -42,7 +44,7 @@ impl Broker {
         if self.producer_ids.in_flight.is_some_and(|(_, until)| now < until) {
             return;
         }
-        // Without a controller or a registration the next producer that asks causes another attempt.
+        // If the controller is unknown or the broker is not registered, the next InitProducerId request triggers another attempt.
         let (Some(to), Some(broker_epoch)) = (self.core.metadata.leader(), self.lifecycle.epoch()) else { return };
         let correlation = self.forwarding.next_correlation();
         let request = AllocateProducerIdsRequest { broker: self.core.setup.me, broker_epoch };
@@ -51,7 +53,7 @@ impl Broker {
     }
 
     pub(super) fn handle_producer_ids_answer(&mut self, correlation: CorrelationId, answer: AllocateProducerIdsResponse) {
-        // The block of an older request is skipped: its place in `free` may be taken.
+        // Ignore the block from an older request, because `free` may already hold a newer block.
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }
@@ -60,7 +62,7 @@ impl Broker {
         }
     }
 
-    /// The connection to the controller was lost.
+    /// Discards the in-flight request after the connection to the controller is lost.
     pub(super) fn forget_producer_ids_request(&mut self) {
         self.producer_ids.in_flight = None;
     }

@@ -1,6 +1,6 @@
-//! The errors of a broker that cannot serve a partition.
+//! Builds the errors that a broker returns when it cannot serve a partition.
 //!
-//! Source: KIP-951 (the error response names the leader). Called by: every handler.
+//! Source: KIP-951, which added the current leader to error responses.
 
 use super::Broker;
 use crate::controller::image::MetadataImage;
@@ -11,22 +11,24 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::LeaderIdAndEpoch;
 
 impl Broker {
-    /// The error for a partition without a replica here: its log cannot be read, it is on other brokers, or it does not exist.
+    /// Returns the error for a partition that has no local replica, because its log is unreadable, it is assigned to other brokers,
+    /// or it does not exist.
+    ///
     /// Source: `ReplicaManager.getPartitionOrError`.
     pub(super) fn absence(&self, partition: TopicPartition) -> ErrorCode {
         if self.core.logs.is_offline(partition) { ErrorCode::KafkaStorageError } else { absence(&self.core.image, partition) }
     }
 }
 
-/// The error for a partition that is no longer here: it is on other brokers, or deleted.
+/// Returns the error for a partition that has moved to other brokers or has been deleted.
 pub(super) fn absence(image: &MetadataImage, partition: TopicPartition) -> ErrorCode {
     let is_known = image.partition(partition).is_some();
     if is_known { ErrorCode::NotLeaderOrFollower } else { ErrorCode::UnknownTopicOrPartition }
 }
 
-/// The leader of a partition as this broker knows it, which an error response names so that the client need not look it up.
+/// Returns the current leader to include in an error response, which saves the client a Metadata request.
 pub(super) fn leader_hint(image: &MetadataImage, partition: TopicPartition, code: ErrorCode) -> Option<LeaderIdAndEpoch> {
-    // Other errors do not mean that the request went to the wrong broker.
+    // Only these two errors indicate that the request went to the wrong broker.
     if !matches!(code, ErrorCode::NotLeaderOrFollower | ErrorCode::FencedLeaderEpoch) {
         return None;
     }

@@ -1,12 +1,16 @@
-//! Completes requests that wait, because something happened or because they timed out.
+//! Completes delayed requests when their condition is met or their timeout expires.
 //!
-//! Invariant: an append completes followers' fetches; an advance of the high watermark completes Produce requests and consumers'
-//! fetches, *not* those of followers (KAFKA-9952); a follower's log start offset completes DeleteRecords; a new role or epoch,
-//! and the removal of a replica, complete all. Requests that are not satisfied keep waiting.
+//! Each kind of change to a partition causes the broker to recheck certain requests:
+//!
+//! * An append can complete follower fetches.
+//! * An advance of the high watermark can complete Produce requests and consumer fetches, but *not* follower fetches (KAFKA-9952).
+//! * An advance of a follower's log start offset can complete DeleteRecords requests.
+//! * A new role, a new leader epoch or the removal of the replica can complete requests of every kind.
+//!
+//! Invariant: a request whose condition is not met keeps waiting until it times out.
 //!
 //! Source: Kafka's `DelayedOperationPurgatory`, `Partition.tryCompleteDelayedRequests`,
-//! `ReplicaManager.completeDelayedOperationsWhenNotPartitionLeader`. Called by: whatever moves a log, a high watermark or
-//! a role.
+//! `ReplicaManager.completeDelayedOperationsWhenNotPartitionLeader`.
 
 use super::Broker;
 use super::delete_records;
@@ -21,13 +25,14 @@ use tribunal_model::ids::{Step, TopicPartition};
 use tribunal_model::protocol::DeleteRecordsResponse;
 
 impl Broker {
-    /// Records were appended to a partition, by the event `grown`.
+    /// Completes follower fetches after records have been appended to a partition. `grown` is the append event.
     pub(super) fn release_appended(&mut self, partition: TopicPartition, grown: Step, cx: &mut Context<'_>) {
         let waiting = self.core.partitions.get(partition).map(|replica| replica.waiting.followers.clone()).unwrap_or_default();
         self.release_fetches(&waiting, partition, grown, cx);
     }
 
-    /// The high watermark of a partition advanced, by the event `moved`.
+    /// Completes delayed requests after the high watermark of a partition has advanced. `moved` is the event that reported the
+    /// advance.
     pub(super) fn release_committed(&mut self, partition: TopicPartition, moved: Step, cx: &mut Context<'_>) {
         let Some(replica) = self.core.partitions.get(partition) else { return };
         let (produces, consumers) = (replica.waiting.produces.clone(), replica.waiting.consumers.clone());
@@ -37,13 +42,13 @@ impl Broker {
         self.complete_transaction_writes(partition, cx);
     }
 
-    /// A follower reported a higher log start offset.
+    /// Completes DeleteRecords requests after a follower has reported a higher log start offset.
     pub(super) fn release_deleted(&mut self, partition: TopicPartition, reported: Step, cx: &mut Context<'_>) {
         let waiting = self.core.partitions.get(partition).map(|replica| replica.waiting.deletes.clone()).unwrap_or_default();
         self.release_deletes(&waiting, reported, cx);
     }
 
-    /// A replica was removed: answers all requests that waited for it.
+    /// Completes all requests that were waiting for a replica that has been removed.
     pub(super) fn release_removed(&mut self, partition: TopicPartition, waiting: &Waiting, removed: Step, cx: &mut Context<'_>) {
         self.release_produces(&waiting.produces, removed, cx);
         self.release_deletes(&waiting.deletes, removed, cx);
@@ -52,13 +57,13 @@ impl Broker {
         self.follow_transaction_role(partition, cx);
     }
 
-    /// The role or the leader epoch of a replica changed.
+    /// Completes delayed requests after a replica's role or leader epoch has changed.
     pub(super) fn release_changed(&mut self, partition: TopicPartition, change: RoleChange, cx: &mut Context<'_>) {
         if let Some(announced) = change.announced {
             let Some(replica) = self.core.partitions.get(partition) else { return };
             let fetches = replica.waiting.fetches();
-            // With a new epoch of the same leader, Produce and DeleteRecords requests keep waiting: their records are still in
-            // the log.
+            // If this broker remains the leader in the new epoch, Produce and DeleteRecords requests keep waiting, because their
+            // changes are still in the log.
             let lost = change.stopped_leading.then(|| (replica.waiting.produces.clone(), replica.waiting.deletes.clone()));
             if let Some((produces, deletes)) = lost {
                 self.release_produces(&produces, announced, cx);
@@ -66,7 +71,7 @@ impl Broker {
             }
             self.release_fetches(&fetches, partition, announced, cx);
         }
-        // After the role: a new leader with a single replica in sync commits what it has at once.
+        // A new leader that is the only ISR member commits all of its records immediately, so handle that after the role change.
         if let Some(moved) = change.high_watermark {
             self.release_committed(partition, moved, cx);
         }
@@ -74,14 +79,14 @@ impl Broker {
         self.follow_transaction_role(partition, cx);
     }
 
-    /// Answers the requests that have timed out: fetches with the records there are, others with REQUEST_TIMED_OUT.
+    /// Completes the requests that have timed out. Fetches return the available records, and other requests fail with
+    /// REQUEST_TIMED_OUT.
     pub(super) fn release_expired(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
         while let Some((expired, trail)) = self.purgatory.pop_expired(now, &mut self.core.partitions) {
             cx.resume(trail);
             match expired {
-                // A fetch has no timeout error: what there is, if only an empty answer, tells the reader that the leader is
-                // alive.
+                // A fetch never fails with a timeout error. Even an empty response shows the client that the leader is alive.
                 Expired::Fetch(fetch) => {
                     let reading = self.read_again(&fetch.request, cx);
                     cx.reply(fetch.reply_to, reading.answer.into());
@@ -99,7 +104,7 @@ impl Broker {
                 continue;
             }
             drop(parked);
-            let fetch = self.purgatory.take_fetch(*id, &mut self.core.partitions).expect("the request was added in this turn");
+            let fetch = self.purgatory.take_fetch(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
             let reading = self.read_again(&fetch.request, cx);
             cx.reply_released(fetch.reply_to, reading.answer.into(), by);
         }
@@ -111,7 +116,7 @@ impl Broker {
             if !try_complete(parked, &self.core.partitions, &self.core.image, cx) {
                 continue;
             }
-            let produce = self.purgatory.take_produce(*id, &mut self.core.partitions).expect("the request was added in this turn");
+            let produce = self.purgatory.take_produce(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
             cx.reply_released(produce.reply_to, produce.into_response(), by);
         }
     }
@@ -122,17 +127,17 @@ impl Broker {
             if !delete_records::try_complete(parked, &self.core.partitions, &self.core.members, &self.core.image, cx) {
                 continue;
             }
-            let delete = self.purgatory.take_delete(*id, &mut self.core.partitions).expect("the request was added in this turn");
+            let delete = self.purgatory.take_delete(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
             cx.reply_released(delete.reply_to, DeleteRecordsResponse { partitions: delete.answer }.into(), by);
         }
     }
 
     fn time_out_produce(&mut self, mut produce: ParkedProduce, cx: &mut Context<'_>) {
-        // The records stay in the log, and may be committed later.
+        // The records stay in the log and may still be committed later.
         for open in std::mem::take(&mut produce.open) {
             let code = ErrorCode::RequestTimedOut;
             emit_refusal(ApiKey::Produce, open.partition, code, cx);
-            let entry = produce.answer.get_mut(open.place).expect("an open partition has an entry in the answer");
+            let entry = produce.answer.get_mut(open.place).expect("a pending partition has an entry in the response");
             *entry = not_produced(open.partition, code, &self.core.partitions, &self.core.image);
         }
         cx.reply(produce.reply_to, produce.into_response());
@@ -143,7 +148,7 @@ fn time_out_delete(mut delete: ParkedDelete, cx: &mut Context<'_>) {
     for open in std::mem::take(&mut delete.open) {
         let code = ErrorCode::RequestTimedOut;
         emit_refusal(ApiKey::DeleteRecords, open.partition, code, cx);
-        let (_, entry) = delete.answer.get_mut(open.place).expect("an open partition has an entry in the answer");
+        let (_, entry) = delete.answer.get_mut(open.place).expect("a pending partition has an entry in the response");
         *entry = Err(code);
     }
     cx.reply(delete.reply_to, DeleteRecordsResponse { partitions: delete.answer }.into());

@@ -1,10 +1,9 @@
-//! Retention on a broker: periodically deletes the due segments of every log, and later their files.
+//! Applies retention to a broker's logs.
 //!
-//! Compacted logs are left to the cleaner, which knows whether it is cleaning one.
+//! A periodic task removes the expired segments from each log, and a later task deletes their files. The log cleaner applies
+//! retention to compacted logs, because only the cleaner knows which log is currently being cleaned.
 //!
 //! Source: Kafka's `LogManager.cleanupLogs`, `log.retention.check.interval.ms`, `file.delete.delay.ms`.
-//!
-//! Called by: [`super::upkeep`].
 
 use super::core::BrokerCore;
 use crate::replica::Partition;
@@ -13,9 +12,10 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::time::Instant;
 
 impl BrokerCore {
-    /// Forgets idempotent producers after a long silence.
+    /// Removes the state of idempotent producers that have been idle for too long.
     ///
-    /// Kafka differs: it looks every `producer.id.expiration.check.interval.ms`; here with the check of retention.
+    /// Kafka differs: Kafka checks every `producer.id.expiration.check.interval.ms`, whereas this broker checks during the
+    /// retention task.
     pub(super) fn expire_producers(&mut self, cx: &mut Context<'_>) {
         let expiration = self.setup.config.producer_id_expiration;
         for replica in self.partitions.iter_mut().filter(|replica| !replica.is_offline()) {
@@ -23,12 +23,12 @@ impl BrokerCore {
         }
     }
 
-    /// Deletes the due segments of every log that is not compacted.
+    /// Deletes the expired segments of every log that is not compacted.
     pub(super) fn delete_due_segments(&mut self, cx: &mut Context<'_>) {
         self.delete_due_where(|replica| !replica.log().config().cleanup_policy.compact, cx);
     }
 
-    /// Deletes the due segments of the selected logs.
+    /// Deletes the expired segments of the logs that match the predicate.
     pub(super) fn delete_due_where(&mut self, is_looked_at: impl Fn(&Partition) -> bool, cx: &mut Context<'_>) {
         let by_record_time = self.setup.variants.retention_by_record_time;
         let looked_at = self.partitions.iter().filter(|replica| !replica.is_offline() && is_looked_at(replica));
@@ -40,7 +40,7 @@ impl BrokerCore {
         }
     }
 
-    /// Deletes the files of removed segments whose delay is over.
+    /// Deletes the files of removed segments whose delay has elapsed.
     pub(super) fn remove_set_aside(&mut self, cx: &mut Context<'_>) {
         let now = cx.mono();
         let due = self.partitions.iter().filter(|replica| replica.log().next_removal().is_some_and(|at| at <= now));
@@ -52,7 +52,7 @@ impl BrokerCore {
         }
     }
 
-    /// When the next files are to be deleted.
+    /// Returns the time at which the next removed segment is due for deletion.
     pub(super) fn next_removal(&self) -> Option<Instant> {
         let live = self.partitions.iter().filter(|replica| !replica.is_offline() && !replica.log().is_fenced());
         live.filter_map(|replica| replica.log().next_removal()).min()

@@ -1,10 +1,12 @@
-//! Applies changes of the metadata to the replicas of this broker: creates logs, and makes replicas leaders or followers.
+//! Applies metadata changes to this broker's replicas.
 //!
-//! Invariant: committed records are applied in order, each once. A broker follows leaders as soon as it has first read the
-//! metadata up to the end, and leads only after it has registered and caught up.
+//! When the metadata assigns a partition to the broker, the broker creates the log and makes the replica a leader or a follower.
+//! When a partition is deleted or moves to other brokers, the broker deletes the local replica.
 //!
-//! Source: KIP-631; Kafka's `BrokerMetadataPublisher`, `ReplicaManager.applyDelta`. Called by: [`Broker`], when the
-//! observer has made progress; [`super::lifecycle`], when the broker has caught up.
+//! Invariant: committed metadata records are applied exactly once and in order. A broker starts following leaders as soon as it
+//! first reaches the end of the metadata log, but it leads partitions only after it has registered and caught up.
+//!
+//! Source: KIP-631; Kafka's `BrokerMetadataPublisher`, `ReplicaManager.applyDelta`.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
@@ -17,19 +19,20 @@ use tribunal_model::ids::{PartitionIndex, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::time::{Instant, Trail};
 
-/// The most logs that a broker creates at once when it applies new metadata. It creates the others in later turns, and answers requests in
-/// between: in Kafka the thread that applies the metadata is not the one that serves clients.
+/// The maximum number of logs that a broker creates in the step that applies new metadata. The broker creates the remaining logs in
+/// later steps and serves requests in between, because Kafka applies metadata and serves clients on different threads.
 const LOGS_AT_ONCE: usize = 64;
-/// The logs in each later turn. Each takes about a millisecond, and a request may come after each turn.
+/// The number of logs to create in each later step. Creating a log takes about a millisecond, and the broker can handle a request
+/// after each step.
 const LOGS_PER_TURN: usize = 8;
 
-/// New partitions of this broker whose logs are not created yet. For its clients it does not lead them.
+/// The newly assigned partitions whose logs have not been created yet. Until a log exists, the broker does not act as its leader.
 #[derive(Clone, Debug, Default)]
 pub struct NewPartitions {
     waiting: SortedSet<TopicPartition>,
-    /// When the first of them was put off, and why.
+    /// The time at which the first waiting partition was deferred, and the cause.
     since: Option<(Instant, Trail)>,
-    /// How many logs were created in this turn.
+    /// The number of logs created in the current step.
     created: usize,
 }
 
@@ -39,7 +42,7 @@ impl NewPartitions {
         self.since.map(|(at, _)| at)
     }
 
-    /// Puts a partition off if enough logs were created in this turn. Returns whether it has to wait.
+    /// Defers the creation of a log if the limit for this step has been reached. Returns whether the partition has to wait.
     fn put_off(&mut self, partition: TopicPartition, cx: &Context<'_>) -> bool {
         if self.waiting.is_empty() && self.created < LOGS_AT_ONCE {
             self.created += 1;
@@ -52,9 +55,9 @@ impl NewPartitions {
 }
 
 impl Broker {
-    /// Loads all logs from disk, then starts to follow the metadata and to register.
+    /// Loads all logs from disk, and then starts fetching metadata and registering with the controller.
     pub(super) fn start(&mut self, cx: &mut Context<'_>) {
-        // First the logs: their recovery needs no metadata, and the registration reports whether the last shutdown was clean.
+        // Load the logs first. Recovery needs no metadata, and the registration must report whether the last shutdown was clean.
         self.core.open_logs(cx);
         self.upkeep.begin(&self.core, cx);
         if let Some(observer) = self.core.metadata.observer() {
@@ -63,13 +66,13 @@ impl Broker {
         self.lifecycle.begin(&self.core, cx);
     }
 
-    /// Takes all roles that the image has for this broker, when it has first caught up. Logs on its disk that it should not have
-    /// are deleted (KAFKA-14616).
+    /// Takes every role that the metadata assigns to this broker, once the broker has caught up for the first time. Deletes the
+    /// local logs of partitions that are no longer assigned to the broker (KAFKA-14616).
     pub(super) fn take_all_roles(&mut self, cx: &mut Context<'_>) {
         let image = Arc::clone(&self.core.image);
         let is_mine = |partition| image.partition(partition).is_some_and(|facts| facts.replicas.contains(&self.core.setup.me));
         let held = self.core.partitions.iter().map(Partition::partition);
-        // A topic may have been deleted, or a partition moved, while the broker was down.
+        // A topic may have been deleted or a partition reassigned while the broker was down.
         let strays: Vec<_> = held.filter(|partition| !is_mine(*partition)).collect();
         for partition in strays {
             self.drop_replica(partition, &image, cx);
@@ -82,8 +85,8 @@ impl Broker {
         self.replicate(cx);
     }
 
-    /// A returning broker replicates before it is registered: the controller may refuse the registration until the session of its
-    /// former life has expired, and until then it is still in the ISR.
+    /// Starts replicating before the broker has registered. The controller may reject the registration until the previous
+    /// incarnation's session has expired, and the broker remains in the ISR until then.
     pub(super) fn follow_leaders_early(&mut self, cx: &mut Context<'_>) {
         let image = Arc::clone(&self.core.image);
         for (partition, facts) in image.partitions() {
@@ -115,17 +118,18 @@ impl Broker {
                     self.follow_topic_config(topic);
                 }
             }
-            // Registrations, broker configuration and features were applied before; the others do not concern replicas.
+            // Registrations, broker configuration and features have already been applied, and the remaining changes do not affect
+            // replicas.
             _ => {}
         }
     }
 
-    /// A turn begins in which logs may be created.
+    /// Resets the number of logs created in the current step.
     pub(super) fn begin_creating(&mut self) {
         self.new_partitions.created = 0;
     }
 
-    /// Creates the next logs that had to wait.
+    /// Creates the next few logs whose creation was deferred.
     pub(super) fn create_waiting_logs(&mut self, cx: &mut Context<'_>) {
         let Some((_, trail)) = self.new_partitions.since.take() else { return };
         cx.resume(trail);
@@ -140,7 +144,7 @@ impl Broker {
         self.replicate(cx);
     }
 
-    /// Updates whether a broker is alive, if the change concerns that.
+    /// Updates the broker membership if the change affects a broker's registration or fencing.
     pub(super) fn follow_registration(&mut self, change: &Change) {
         let (Change::BrokerRegistered(broker)
         | Change::BrokerRegisteredUnclean(broker)
@@ -151,16 +155,16 @@ impl Broker {
             return;
         };
         if let Some(known) = self.core.image.broker(*broker) {
-            // A broker in controlled shutdown must not join an ISR either (KIP-841).
+            // Treat a broker in controlled shutdown as fenced, because it must not join an ISR either (KIP-841).
             let fenced = known.fenced || known.in_controlled_shutdown;
             self.core.members.set(*broker, Registration { epoch: known.epoch, fenced });
             self.core.members.set_rack(*broker, known.rack.clone());
         }
     }
 
-    /// Applies the image to one partition. If it changed more than once, only the newest state counts.
+    /// Updates one replica to match the metadata image. If the partition changed several times, only its latest state is applied.
     fn take_role(&mut self, partition: TopicPartition, image: &MetadataImage, cx: &mut Context<'_>) {
-        // The partition was created and deleted in one batch.
+        // The partition was created and deleted within the same batch of metadata records.
         let Some(facts) = image.partition(partition) else {
             self.drop_replica(partition, image, cx);
             return;
@@ -174,13 +178,14 @@ impl Broker {
             return;
         }
         if facts.leader == Some(me) && !self.lifecycle.is_caught_up() {
-            // Kafka's broker opens its port to clients and followers only when it is unfenced: until then it leads nothing.
+            // A Kafka broker does not accept connections from clients or followers until it is unfenced, so it cannot act as a
+            // leader yet.
             self.replicator.forget(partition, cx);
             return;
         }
-        let replica = self.core.partitions.get_mut(partition).expect("its log was created or found in this turn");
+        let replica = self.core.partitions.get_mut(partition).expect("the log was just created or found");
         let change = if facts.leader == Some(me) {
-            // Before the replica leads: an answer of the former leader must not be appended to a leader's log.
+            // Stop fetching first, so that a response from the former leader cannot be appended to the new leader's log.
             self.replicator.forget(partition, cx);
             replica.become_leader(facts, &self.core.members, cx)
         } else {
@@ -191,11 +196,12 @@ impl Broker {
         self.release_changed(partition, change, cx);
     }
 
-    /// The partition is no longer on this broker: deletes its log, and answers the requests that wait for it.
+    /// Deletes the log of a partition that is no longer assigned to this broker, and completes the requests that were waiting for
+    /// that partition.
     fn drop_replica(&mut self, partition: TopicPartition, image: &MetadataImage, cx: &mut Context<'_>) {
         self.core.logs.forget(partition);
         let Some(mut replica) = self.core.partitions.remove(partition) else { return };
-        // The fetcher goes first: it must not write to a log that is being deleted.
+        // Stop fetching first, so that the fetcher cannot write to a log that is being deleted.
         self.replicator.forget(partition, cx);
         replica.resign(image.partition(partition).map(|facts| &**facts), cx);
         let waiting = std::mem::take(&mut replica.waiting);

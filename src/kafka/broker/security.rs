@@ -1,9 +1,13 @@
-//! The requests of clients in a cluster with security: the login of a connection, the rights for a request, and DescribeAcls.
+//! Authenticates and authorizes client requests in a secured cluster, and handles DescribeAcls requests.
 //!
-//! Invariant: it judges by its own image of the metadata. So a new right or password counts here a little later than on the controller,
-//! and on a broker that is cut off from it the old ones go on to count.
+//! The broker first authenticates the connection and then checks the request against the ACLs. The controller authorizes the
+//! requests that the broker forwards.
 //!
-//! Source: Kafka's `KafkaApis`, `AclApis`, `AclPublisher`, `ScramPublisher`. Called by: [`Broker`].
+//! Invariant: the broker uses the credentials and ACLs in its own metadata image. A new ACL or password therefore takes effect
+//! slightly later on a broker than on the controller, and a broker that is partitioned from the controller keeps using the old
+//! values.
+//!
+//! Source: Kafka's `KafkaApis`, `AclApis`, `AclPublisher`, `ScramPublisher`.
 
 use super::Broker;
 use crate::handler::Handler;
@@ -19,7 +23,7 @@ impl Broker {
             return;
         }
         let allowed = match request.responder() {
-            // The controller judges these.
+            // The controller authorizes forwarded requests.
             Responder::Controller | Responder::Quorum => Some(request),
             _ => self.guard.authorize(&peer.identity, request, reply_to, known, cx),
         };

@@ -1,8 +1,11 @@
-//! The source of a broker's metadata: its own observer, or the controller in the same process.
+//! Receives committed metadata records and applies them to the broker.
 //!
-//! Invariant: every record is passed on once, except that a snapshot replaces all before it.
+//! A standalone broker fetches the metadata log from the quorum leader as an observer. A broker in a combined node receives the
+//! records directly from the controller in the same process.
 //!
-//! Source: KIP-595; Kafka's `SharedServer`. Called by: [`Broker`].
+//! Invariant: every record is delivered to the broker exactly once, unless a snapshot replaces it.
+//!
+//! Source: KIP-595; Kafka's `SharedServer`.
 
 use std::sync::Arc;
 
@@ -19,19 +22,20 @@ use tribunal_model::time::Instant;
 /// A source of committed metadata.
 #[derive(Clone, Debug)]
 pub(super) enum MetadataSource {
-    /// Fetched from the quorum's leader.
+    /// The broker fetches the metadata from the quorum leader.
     Fetched(Box<Observer>),
-    /// Passed in by the controller in the same process.
+    /// The controller in the same process passes the metadata to the broker.
     HandedIn {
-        /// The end (exclusive) of the metadata that was passed in.
+        /// The end offset (exclusive) of the metadata received so far.
         end: Offset,
-        /// The quorum's leader.
+        /// The current quorum leader.
         leader: Option<ProcessId>,
     },
 }
 
 impl MetadataSource {
-    /// The quorum's leader, as far as this broker knows: the receiver of heartbeats, AlterPartition and forwarded requests.
+    /// Returns the quorum leader that this broker knows about. Heartbeats, AlterPartition requests and forwarded requests go to
+    /// that leader.
     pub(super) fn leader(&self) -> Option<ProcessId> {
         match self {
             Self::Fetched(observer) => observer.leader(),
@@ -39,7 +43,7 @@ impl MetadataSource {
         }
     }
 
-    /// The end (exclusive) of the metadata that was passed on.
+    /// Returns the end offset (exclusive) of the metadata that has been delivered to the broker.
     pub(super) fn end(&self) -> Offset {
         match self {
             Self::Fetched(observer) => observer.handed_out(),
@@ -47,7 +51,7 @@ impl MetadataSource {
         }
     }
 
-    /// Whether everything that is known to be committed was passed on.
+    /// Returns whether every record that is known to be committed has been delivered to the broker.
     pub(super) fn is_up_to_date(&self) -> bool {
         match self {
             Self::Fetched(observer) => observer.is_up_to_date(),
@@ -62,7 +66,7 @@ impl MetadataSource {
         }
     }
 
-    /// The observer, if there is one.
+    /// Returns the observer if the broker fetches its own metadata.
     pub(super) fn observer(&mut self) -> Option<&mut Observer> {
         match self {
             Self::Fetched(observer) => Some(observer),
@@ -72,18 +76,19 @@ impl MetadataSource {
 }
 
 impl Broker {
-    /// Applies metadata that the controller in the same process has committed up to `end`, and the quorum's leader.
+    /// Applies the metadata that the controller in the same process has committed up to `end`, and updates the known quorum leader.
     ///
     /// # Panics
-    /// If this broker fetches its metadata itself: only for one created by [`Broker::combined`].
+    ///
+    /// Panics if the broker was not created with [`Broker::combined`].
     pub fn take_metadata(&mut self, drained: Drained, end: Offset, leader: Option<ProcessId>, cx: &mut Context<'_>) {
         let MetadataSource::HandedIn { end: known, leader: known_leader } = &mut self.core.metadata else {
-            panic!("a broker with an observer gets its metadata from there")
+            panic!("only a broker in a combined node can receive metadata directly")
         };
         let before = std::mem::replace(known, end);
         *known_leader = leader;
         self.apply_metadata(drained, before, cx);
-        // A change of roles answers requests that wait, and this is no turn of the broker.
+        // A role change can complete delayed requests. This method runs outside the broker's `step`, so amend those responses here.
         self.guard.amend_replies(cx);
     }
 
@@ -96,11 +101,11 @@ impl Broker {
         }
     }
 
-    /// Applies newly committed metadata. Control records of the quorum change nothing, but count as applied (Kafka's
-    /// `MetadataLoader`).
+    /// Applies newly committed metadata. The quorum's control records do not change the image but still count as applied, as in
+    /// Kafka's `MetadataLoader`.
     fn apply_metadata(&mut self, drained: Drained, before: Offset, cx: &mut Context<'_>) {
         let end = self.core.metadata.end();
-        // Nothing new was committed, but the leader of the quorum may have become known.
+        // Nothing new has been committed, but the broker may have just discovered the quorum leader.
         if end == before && drained.snapshot.is_none() {
             self.lifecycle.seek_controller(&self.core, cx);
             return;
@@ -113,10 +118,10 @@ impl Broker {
             }
         };
         cx.emit(RaftFact::MetadataApplied { end });
-        // Configuration and features come first: they decide how the other changes are applied.
+        // Apply configuration and feature changes first, because they affect how the other changes are applied.
         self.follow_settings(&changes);
-        // Registrations and fencing are applied for the whole batch before any role changes, as in `BrokerMetadataPublisher`:
-        // otherwise a leader whose followers are all fenced in the batch would keep waiting for those that come later in it.
+        // Apply all registration and fencing changes in the batch before any role changes, as `BrokerMetadataPublisher` does.
+        // Otherwise a leader could keep waiting for followers that are fenced later in the same batch.
         for change in &changes {
             self.follow_registration(change);
         }
@@ -131,7 +136,8 @@ impl Broker {
         self.replicate(cx);
     }
 
-    /// Updates the image. A snapshot replaces it, and the differences are returned as changes.
+    /// Updates the metadata image and returns the changes. A snapshot replaces the image, and its changes are computed by comparing
+    /// the two images.
     fn apply_drained(&mut self, drained: Drained) -> Result<Vec<Change>, StorageError> {
         let Drained { snapshot, records } = drained;
         let mut changes = Vec::new();

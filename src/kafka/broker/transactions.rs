@@ -1,9 +1,13 @@
-//! Runs the transaction coordinator of the ids whose partition of `__transaction_state` this broker leads, and writes markers into the
-//! partitions that it leads.
+//! Hosts the transaction coordinator on a broker and handles WriteTxnMarkers requests.
 //!
-//! Invariant: a marker is answered when it is committed. The coordinator relies on it: after the answer nobody can lose the marker.
+//! A broker coordinates the transactional IDs that map to the `__transaction_state` partitions that it leads. To end a transaction,
+//! the coordinator sends a WriteTxnMarkers request to the leader of each partition in the transaction, and that leader appends a
+//! commit or abort marker.
 //!
-//! Source: Kafka's `KafkaApis.handleWriteTxnMarkersRequest`, `TransactionCoordinator`. Called by: the router, `roles`, `release`.
+//! Invariant: the leader acknowledges a marker only after the marker is committed. The coordinator relies on this guarantee and
+//! assumes that an acknowledged marker cannot be lost.
+//!
+//! Source: Kafka's `KafkaApis.handleWriteTxnMarkersRequest`, `TransactionCoordinator`.
 
 use super::Broker;
 use super::coordination::is_partition_of;
@@ -26,7 +30,7 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::time::Instant;
 
-/// What a broker does about transactions.
+/// The transaction-related state of a broker.
 #[derive(Clone, Debug, Default)]
 pub struct Transactions {
     pub(super) coordinator: TransactionCoordinator,
@@ -44,7 +48,7 @@ impl Transactions {
 }
 
 impl Handler<WriteTxnMarkersRequest> for Broker {
-    /// Writes markers, and answers when they are committed.
+    /// Appends the markers and responds once they are committed.
     fn handle(&mut self, request: WriteTxnMarkersRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let (mut answer, mut open) = (Vec::new(), Vec::new());
         for marker in &request.markers {
@@ -87,7 +91,7 @@ impl Handler<WriteTxnMarkersRequest> for Broker {
 impl Handler<DescribeProducersRequest> for Broker {
     fn handle(&mut self, request: DescribeProducersRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let described = |partition: &TopicPartition| {
-            // Followers answer too: an operator can ask each replica.
+            // Followers serve this request too, so that an operator can inspect each replica.
             self.core.partitions.get(*partition).map(|replica| replica.log().describe_producers()).ok_or(self.absence(*partition))
         };
         let partitions = request.partitions.iter().map(|partition| (*partition, described(partition))).collect();
@@ -97,8 +101,8 @@ impl Handler<DescribeProducersRequest> for Broker {
 
 impl Broker {
     pub(super) fn handle_transaction_request(&mut self, reply_to: ReplyTo, request: &Request, cx: &mut Context<'_>) {
-        // Kafka knows the number of its partitions without the topic. Here the producer tries again until it is there: nobody else may ever
-        // ask for a group's coordinator.
+        // Kafka knows the partition count of `__consumer_offsets` even before the topic exists. In the simulator, the producer
+        // retries until the topic exists, so create the topic now in case no client ever looks up a group coordinator.
         if matches!(request, Request::AddOffsetsToTxn(_)) && self.core.image.topic_by_name(OFFSETS_TOPIC).is_none() {
             self.create_topics_on_demand(std::iter::once(OFFSETS_TOPIC), cx);
         }
@@ -114,14 +118,14 @@ impl Broker {
         self.handle_peer_deadline(cx);
     }
 
-    /// The high watermark of a partition advanced.
+    /// Completes the transaction coordinator's pending writes after the high watermark of a partition has advanced.
     pub(super) fn complete_transaction_writes(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if is_partition_of(TRANSACTIONS_TOPIC, &self.core.image, partition) {
             self.coordinate_transactions(cx, |coordinator, ctx| coordinator.complete_committed_writes(partition, ctx));
         }
     }
 
-    /// The broker's role for a partition may have changed.
+    /// Notifies the transaction coordinator that the broker's role for a partition may have changed.
     pub(super) fn follow_transaction_role(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         if !is_partition_of(TRANSACTIONS_TOPIC, &self.core.image, partition) {
             return;
@@ -133,14 +137,17 @@ impl Broker {
         });
     }
 
-    /// Whether Apache Kafka never answers a request with these markers, of which all that could be are written.
+    /// Returns whether Apache Kafka would never respond to a request with these markers, assuming that every possible write has
+    /// completed.
     ///
-    /// `handleWriteTxnMarkersRequest` counts the markers that are done, and answers when a written one is the last of them. Markers of
-    /// which no partition is here are counted as well, but only if all are of that kind does it look whether they were the last.
+    /// `handleWriteTxnMarkersRequest` counts the completed markers and responds when a written marker brings the count to the
+    /// total. A marker that has no local partition is skipped and also counts as completed. However, Kafka checks the count after a
+    /// skipped marker only if every marker in the request was skipped.
     fn is_answer_forgotten(&self, markers: &[TransactionMarker]) -> bool {
         let is_here = |partition: &TopicPartition| self.core.partitions.get(*partition).is_some();
         let is_skipped = |marker: &TransactionMarker| !marker.partitions.iter().any(is_here);
-        // The group coordinator writes its markers in a thread of its own, and is done after the loop.
+        // Kafka's group coordinator writes its markers on a separate thread, so those writes complete after the loop over the
+        // markers.
         let has_offsets = |partition: &TopicPartition| is_partition_of(OFFSETS_TOPIC, &self.core.image, *partition);
         let is_late =
             |marker: &TransactionMarker| marker.partitions.iter().any(|partition| is_here(partition) && has_offsets(partition));
@@ -156,13 +163,14 @@ impl Broker {
         let absence = self.absence(partition);
         let replica = self.core.partitions.get_mut(partition).ok_or(absence)?;
         let has_offsets = is_partition_of(OFFSETS_TOPIC, &self.core.image, partition);
-        // A group coordinator that still reads its log would miss the marker, and with it the offsets. The transaction's coordinator
-        // sends it again.
+        // A group coordinator that is still loading its log would miss the marker and never apply the offsets. Reject the marker,
+        // so that the transaction coordinator resends it.
         if has_offsets && !self.groups.coordinator.is_loaded(partition) {
             return Err(ErrorCode::NotLeaderOrFollower);
         }
         let appended = replica.append_marker(end, &self.core.members, cx)?;
-        // Before the high watermark is followed up: the offsets take effect with the marker's commit.
+        // Notify the group coordinator before handling the new high watermark, because the offsets take effect when the marker is
+        // committed.
         if has_offsets {
             self.coordinate_groups(cx, |coordinator, ctx| {
                 coordinator.end_transaction(partition, end.producer.id, end.is_commit, appended.last.next(), ctx);

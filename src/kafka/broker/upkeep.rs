@@ -1,8 +1,9 @@
-//! Periodic tasks of a broker: finding lagging followers, writing checkpoints, and flushing closed segments.
+//! Schedules a broker's periodic tasks.
 //!
-//! Source: Kafka's `ReplicaManager.startup` (`isr-expiration`, every half `replica.lag.time.max.ms`),
-//! `checkpointHighWatermarks`, `LogManager.startup` and `UnifiedLog.roll` (`flush-log`). Called by: [`Broker`], and everything
-//! that appends.
+//! These tasks remove lagging followers from the ISR, write checkpoints, flush closed segments, and run retention and compaction.
+//!
+//! Source: Kafka's `ReplicaManager.startup` (`isr-expiration`, which runs twice per `replica.lag.time.max.ms`),
+//! `checkpointHighWatermarks`, `LogManager.startup` and `UnifiedLog.roll` (`flush-log`).
 
 use tribunal_model::sorted::SortedSet;
 
@@ -18,7 +19,7 @@ use tribunal_model::time::{Duration, Instant, Timers};
 #[derive(Clone, Debug, Default)]
 pub struct Upkeep {
     timers: Timers<UpkeepTask>,
-    /// Logs with an unflushed closed segment.
+    /// The logs that have an unflushed closed segment.
     rolled: SortedSet<TopicPartition>,
 }
 
@@ -28,20 +29,20 @@ enum UpkeepTask {
     HighWatermarkCheckpoint,
     RecoveryPointCheckpoint,
     LogStartCheckpoint,
-    /// `flush.ms`, which is only checked if `log.flush.scheduler.interval.ms` is set.
+    /// Flushes logs according to `flush.ms`. This task runs only if `log.flush.scheduler.interval.ms` is set.
     FlushOld,
-    /// Once, in the next turn. Kafka has a background thread for it.
+    /// Flushes closed segments once, in the step after a roll. Kafka uses a background thread for this task.
     FlushRolled,
-    /// Deleting segments that have exceeded their retention.
+    /// Removes segments that have exceeded a retention limit.
     Retention,
-    /// A step of the cleaner, or its next search.
+    /// Performs one cleaner step or searches for the next log to clean.
     Cleaner,
-    /// Deleting the files of removed segments.
+    /// Deletes the files of removed segments.
     Removal,
 }
 
 impl Upkeep {
-    /// When the next task is due.
+    /// Returns the time at which the next task is due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.next_deadline()
@@ -58,14 +59,14 @@ impl Upkeep {
         for task in tasks {
             self.schedule(task, core, cx);
         }
-        // Kafka differs: flushes and checkpoints also begin after this delay there, and the cleaner at once.
+        // Kafka differs: Kafka also applies this delay to flushes and checkpoints, and starts the cleaner immediately.
         let first = cx.mono().plus(core.setup.config.initial_task_delay);
         for task in [UpkeepTask::Retention, UpkeepTask::Cleaner] {
             self.timers.set(task, first, cx.trail());
         }
     }
 
-    /// Records were appended: if the log has rolled, its closed segments have to be flushed.
+    /// Schedules a flush of the closed segments if an append has rolled the log.
     pub(super) fn flush_rolled_soon(&mut self, partition: TopicPartition, core: &BrokerCore, cx: &Context<'_>) {
         let has_rolled = core.partitions.get(partition).is_some_and(|replica| replica.log().has_unflushed_closed());
         if has_rolled && self.rolled.insert(partition) {
@@ -81,7 +82,7 @@ impl Upkeep {
         }
     }
 
-    /// Schedules the deletion of the next files of removed segments.
+    /// Schedules the next deletion of removed segment files.
     fn schedule_removal(&mut self, core: &BrokerCore, cx: &Context<'_>) {
         if let Some(at) = core.next_removal() {
             self.timers.set(UpkeepTask::Removal, at, cx.trail());
@@ -91,7 +92,7 @@ impl Upkeep {
     fn schedule(&mut self, task: UpkeepTask, core: &BrokerCore, cx: &Context<'_>) {
         let config = &core.setup.config;
         let period = match task {
-            // Checked twice per period, so that a follower leaves the ISR after 1.5 times `replica.lag.time.max.ms` at the latest
+            // Check twice per period, so that a lagging follower leaves the ISR within 1.5 times `replica.lag.time.max.ms`
             // (`ReplicaManager.startup`).
             UpkeepTask::IsrCheck => Duration(config.replica_lag_time_max.0 / 2),
             UpkeepTask::HighWatermarkCheckpoint => config.high_watermark_checkpoint_interval,
@@ -136,7 +137,7 @@ impl Broker {
                     }
                     if let CleanerTurn::Began | CleanerTurn::Cleaned = turn {
                         upkeep.timers.set(UpkeepTask::Cleaner, now, cx.trail());
-                        return; // the next step is a turn of its own
+                        return; // Let the broker handle other input before the next cleaner step.
                     }
                     upkeep.timers.set(UpkeepTask::Cleaner, now.plus(core.setup.config.cleaner_backoff), cx.trail());
                 }
@@ -153,7 +154,7 @@ impl Broker {
         let lagging = self.core.partitions.iter().filter(|replica| replica.has_lagging_member(cx.mono()));
         let lagging: Vec<_> = lagging.map(Partition::partition).collect();
         for partition in lagging {
-            let replica = self.core.partitions.get_mut(partition).expect("it was found in this turn");
+            let replica = self.core.partitions.get_mut(partition).expect("the replica was just found");
             if let Some(proposal) = replica.propose_shrink(&self.core.members, cx) {
                 self.submit_proposal(proposal, cx);
             }

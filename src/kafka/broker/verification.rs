@@ -1,21 +1,23 @@
-//! The first batch of a transaction in a partition: before the leader appends it, the transaction's coordinator has to know the partition
-//! (KIP-890). Otherwise a batch that arrives late would open a transaction that nobody ends.
+//! Verifies a transaction with its coordinator before a leader appends the transaction's first batch to a partition (KIP-890).
+//!
+//! Without this check, a delayed batch could open a transaction that the coordinator does not know about and would never end. There
+//! are two versions of the protocol:
 //!
 //! ```text
-//! verification    the producer has added the partition, and the leader asks whether it is in the transaction
-//! version-2       the leader adds it
+//! verification    the producer adds the partition to the transaction, and the leader asks the coordinator to confirm
+//! version-2       the leader adds the partition to the transaction on the producer's behalf
 //! ```
 //!
-//! While a request waits, the later ones on its connection wait behind it, so that batches keep their order. Kafka's socket server reads no
-//! further request of a connection until the present one is answered.
+//! While a request is being verified, later requests on the same connection wait, so that batches stay in order. Kafka's socket
+//! server likewise does not read the next request from a connection until it has responded to the current request.
 //!
-//! Kafka differs: while the transaction before is still being ended, its leader asks again every 20 ms for up to 100 ms. Here the producer
-//! sends the batch again.
+//! Kafka differs: if the previous transaction is still completing, a Kafka leader retries every 20 ms for up to 100 ms. This broker
+//! returns an error, and the producer resends the batch.
 //!
-//! Invariant: with either rule, no transaction begins in a partition that its coordinator does not know.
+//! Invariant: with either protocol version, a transaction never starts in a partition without the coordinator's knowledge.
 //!
-//! Source: Kafka's `AddPartitionsToTxnManager`, `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`, `VerificationStateEntry`.
-//! Called by: `produce`, `groups`; `peers`, for the answers.
+//! Source: Kafka's `AddPartitionsToTxnManager`, `ReplicaManager.maybeSendPartitionsToTransactionCoordinator`,
+//! `VerificationStateEntry`.
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::SortedMap;
@@ -34,12 +36,12 @@ use tribunal_model::protocol::{
 use tribunal_model::record::BatchHeader;
 use tribunal_model::time::Trail;
 
-/// The requests that wait, by connection. The first of each is being verified.
+/// The queue of waiting requests for each connection. The first request in each queue is being verified.
 #[derive(Clone, Debug, Default)]
 pub struct Verifications {
     waiting: SortedMap<ConnectionNumber, VecDeque<WaitingRequest>>,
-    /// The lowest sequence of each producer that wants to begin a transaction in a partition, as long as no batch of it was appended
-    /// (`VerificationStateEntry.lowestSequence`).
+    /// The lowest sequence number seen from each producer that is trying to start a transaction in a partition. The entry is
+    /// removed once a batch passes verification (`VerificationStateEntry.lowestSequence`).
     lowest: SortedMap<(TopicPartition, ProducerIdentity), Sequence>,
 }
 
@@ -48,13 +50,15 @@ struct WaitingRequest {
     reply_to: ReplyTo,
     request: Request,
     trail: Trail,
-    /// The partitions in question, each with the newest marker of the producer when the coordinator was asked.
+    /// The partitions being verified, each with the offset of the producer's latest marker at the time that verification began.
     partitions: Vec<(TopicPartition, Option<Offset>)>,
     producer: ProducerIdentity,
 }
 
-/// The rules of the client that sent a request. One that adds its partitions by itself is served as before KIP-890 part 2: else a late
-/// batch of it would open a transaction that it knows nothing of (`TransactionSupportedOperation`).
+/// Returns the transaction protocol to use for a request.
+///
+/// A client that adds partitions to its transactions by itself gets the behavior from before KIP-890 part 2. Otherwise a delayed
+/// batch could open a transaction that the client does not know about (`TransactionSupportedOperation`).
 fn rules_of(request: &Request, rules: TransactionRules) -> TransactionRules {
     let adds_own_partitions = match request {
         Request::Produce(produce) => produce.adds_own_partitions,
@@ -65,7 +69,7 @@ fn rules_of(request: &Request, rules: TransactionRules) -> TransactionRules {
 }
 
 impl WaitingRequest {
-    /// The first sequence of its batch for a partition. The offsets of a group have none.
+    /// Returns the first sequence number of the request's batch for `partition`. Offset commits have no sequence number.
     fn first_sequence(&self, partition: TopicPartition) -> Option<Sequence> {
         let Request::Produce(request) = &self.request else { return None };
         let item = request.partitions.iter().find(|item| item.partition == partition)?;
@@ -73,14 +77,14 @@ impl WaitingRequest {
     }
 }
 
-/// The partitions to which a request may not write, with the error of each.
+/// The partitions that failed verification, each with its error code.
 pub(super) type Unverified = Vec<(TopicPartition, ErrorCode)>;
 
-/// How far a request has come.
+/// The verification status of a request.
 enum Verification {
-    /// The coordinator is asked, and the request waits for its answer.
+    /// The request is waiting for the coordinator's response.
     Asked,
-    /// It can be served now.
+    /// The request can be served immediately.
     Decided(Unverified),
 }
 
@@ -91,7 +95,7 @@ impl Handler<TxnOffsetCommitRequest> for Broker {
 }
 
 impl Broker {
-    /// Handles a request that may begin a transaction here. It may have to wait.
+    /// Handles a request that may start a transaction on this broker, and delays the request if it needs verification.
     pub(super) fn verify(&mut self, reply_to: ReplyTo, request: Request, cx: &mut Context<'_>) {
         let waiting =
             WaitingRequest { reply_to, request, trail: cx.trail(), partitions: Vec::new(), producer: ProducerIdentity::default() };
@@ -102,8 +106,8 @@ impl Broker {
         }
     }
 
-    /// Serves the requests of a connection in order, up to the first that has to wait for its coordinator. `finish_verification` goes on
-    /// from there.
+    /// Serves a connection's requests in order until one of them has to wait for its coordinator. `finish_verification` resumes
+    /// from that request.
     fn serve_until_one_waits(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) {
         while let Some(first) = self.transactions.verifications.waiting.get(&connection).and_then(VecDeque::front) {
             cx.resume(first.trail);
@@ -115,10 +119,10 @@ impl Broker {
         self.transactions.verifications.waiting.remove(&connection);
     }
 
-    /// Asks the coordinator about the first request of a connection, if that is needed and possible.
+    /// Starts verifying the first request on a connection, if verification is needed and the coordinator is known.
     fn begin_verification(&mut self, connection: ConnectionNumber, cx: &mut Context<'_>) -> Verification {
         let queue = self.transactions.verifications.waiting.get(&connection);
-        let first = queue.and_then(VecDeque::front).expect("the caller has seen a request");
+        let first = queue.and_then(VecDeque::front).expect("the caller has checked that a request is waiting");
         let (reply_to, rules) = (first.reply_to, rules_of(&first.request, self.core.setup.variants.transactions));
         let Some((transaction, partitions)) = self.unknown_partitions(&first.request) else {
             return Verification::Decided(Vec::new());
@@ -151,7 +155,7 @@ impl Broker {
         }
     }
 
-    /// The partitions in which a request would begin a transaction. `None` if there are none.
+    /// Returns the partitions in which a request would start a transaction, or `None` if there are no such partitions.
     fn unknown_partitions(&self, request: &Request) -> Option<(TransactionalProducer, Vec<TopicPartition>)> {
         if self.core.setup.variants.transactions == TransactionRules::Kip98 {
             return None;
@@ -184,7 +188,8 @@ impl Broker {
         Some(TopicPartition::new(topic, tribunal_model::event::offsets_partition(group, partitions)))
     }
 
-    /// The coordinator has answered; `None` if the connection to it was lost.
+    /// Handles the coordinator's response to a verification request. `results` is `None` if the connection to the coordinator was
+    /// lost.
     pub(super) fn finish_verification(
         &mut self,
         waiting: ReplyTo,
@@ -197,7 +202,7 @@ impl Broker {
         let rules = rules_of(&first.request, self.core.setup.variants.transactions);
         for (partition, marker) in &first.partitions {
             let code = match results {
-                // With the producer's back-off it is tried again. This code does not make it look for another leader.
+                // NOT_ENOUGH_REPLICAS makes the producer retry after a backoff without looking for another leader.
                 None => Some(ErrorCode::NotEnoughReplicas),
                 Some(results) => {
                     let error = results.iter().find(|(other, _)| other == partition).and_then(|(_, error)| *error);
@@ -208,7 +213,8 @@ impl Broker {
             let code = code.or_else(|| self.is_out_of_sequence(*partition, first).then_some(ErrorCode::OutOfOrderSequenceNumber));
             unverified.extend(code.map(|code| (*partition, code)));
         }
-        // This broker did not lead the others when it asked, so they were not in question. It may lead them now.
+        // The request may include partitions that were not verified because this broker did not lead them at the time. Reject those
+        // partitions even if the broker leads them now.
         let others = self.unknown_partitions(&first.request).map_or_else(Vec::new, |(_, partitions)| partitions);
         let is_asked = |partition: &TopicPartition| first.partitions.iter().any(|(other, _)| other == partition);
         unverified.extend(others.into_iter().filter(|other| !is_asked(other)).map(|other| (other, ErrorCode::NotLeaderOrFollower)));
@@ -216,8 +222,10 @@ impl Broker {
         self.serve_until_one_waits(waiting.connection, cx);
     }
 
-    /// Whether a marker has come since `marker`: then the transaction that the coordinator has confirmed is over. With version 2 the marker
-    /// of the transaction before has the epoch of this one, and ends nothing.
+    /// Returns whether a marker has been appended since `marker`, which means that the verified transaction has already ended.
+    ///
+    /// With protocol version 2, the previous transaction's marker has the same epoch as the current transaction and does not end
+    /// it.
     fn has_ended(
         &self,
         partition: TopicPartition,
@@ -230,14 +238,15 @@ impl Broker {
         log.last_marker(producer.id) != marker && !is_of_the_one_before
     }
 
-    /// Whether batches before this first one of a producer are missing, and will arrive again.
+    /// Returns whether a producer's first batch in a partition has overtaken earlier batches that will be resent.
     ///
-    /// Several batches are in flight. If the first of them was refused because the transaction before was still being ended, the next
-    /// one may be verified. A log without a state of the producer would take it, and then refuse the first one for ever.
+    /// A producer can have several batches in flight. The first batch may be rejected because the previous transaction is still
+    /// completing, and the second batch may then pass verification. A log with no state for the producer would accept the second
+    /// batch and then reject every retry of the first batch.
     fn is_out_of_sequence(&self, partition: TopicPartition, waiting: &WaitingRequest) -> bool {
         let Some(sequence) = waiting.first_sequence(partition) else { return false };
         let highest = match rules_of(&waiting.request, self.core.setup.variants.transactions) {
-            // The sequences begin anew with each transaction.
+            // Sequence numbers restart from 0 in each transaction.
             TransactionRules::Version2 => Some(Sequence::FIRST),
             _ => self.transactions.verifications.lowest.get(&(partition, waiting.producer)).copied(),
         };
@@ -262,14 +271,14 @@ impl Broker {
     }
 }
 
-/// The coordinator's error as a producer expects it from a leader (`AddPartitionsToTxnHandler`).
+/// Translates a coordinator error into an error that a producer expects from a partition leader (`AddPartitionsToTxnHandler`).
 fn producer_error(code: ErrorCode, rules: TransactionRules) -> ErrorCode {
     match code {
-        // Clients of version 2 know this code in the answer to Produce.
+        // Clients that use protocol version 2 understand this error in a Produce response.
         ErrorCode::ConcurrentTransactions if rules == TransactionRules::Version2 => code,
         ErrorCode::ProducerFenced => ErrorCode::InvalidProducerEpoch,
         ErrorCode::TransactionAbortable | ErrorCode::InvalidProducerIdMapping | ErrorCode::InvalidTxnState => code,
-        // The transaction before is still being ended, or the coordinator has just changed.
+        // The previous transaction is still completing, or the coordinator has just changed.
         _ => ErrorCode::NotEnoughReplicas,
     }
 }

@@ -1,9 +1,9 @@
-//! Applies a leader's answers to the replicas that follow it.
+//! Applies a leader's responses to the local follower replicas.
 //!
-//! Invariant: an answer changes a log only if the partition is still followed in the epoch of the request, and the log still ends
+//! Depending on the response, a follower appends records, truncates its log, backs off or waits for newer metadata.
+//!
+//! Invariant: a response changes a log only if the replica is still a follower in the epoch of the request and the log still ends
 //! at the fetch offset.
-//!
-//! Called by: [`Broker`], for every answer on a fetcher's connection.
 
 use super::{NextAction, PartitionRequest, RequestKind};
 use crate::broker::Broker;
@@ -17,11 +17,11 @@ use tribunal_model::protocol::{
 };
 use tribunal_model::time::Instant;
 
-/// The result of one partition's part of an answer.
+/// The result of applying the response for one partition.
 #[derive(Clone, Copy, Debug)]
 struct Applied {
     next_action: NextAction,
-    /// The event of the high watermark, if it moved.
+    /// The high watermark event, if the high watermark changed.
     high_watermark: Option<Step>,
 }
 
@@ -40,8 +40,8 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         let Some(fetcher) = self.replicator.of(from) else { return };
-        // Only the answer to the request in flight counts. One that was given up must not be applied to a log that has changed
-        // since.
+        // Accept only the response to the in-flight request. A late response to an abandoned request must not be applied, because
+        // the log may have changed since.
         let Some(in_flight) = fetcher.in_flight.take_if(|request| request.correlation == correlation) else { return };
         let requested = &in_flight.requested;
         match (in_flight.kind, response) {
@@ -55,7 +55,7 @@ impl Broker {
             (RequestKind::LeaderStart, Response::ListOffsets(answer)) => {
                 self.apply_listed(from, requested, &answer, apply_leader_start, cx);
             }
-            (kind, other) => panic!("{:?} does not answer {kind:?}", other.api()),
+            (kind, other) => panic!("unexpected {:?} response to a request of kind {kind:?}", other.api()),
         }
         self.request_next(from, cx);
     }
@@ -66,7 +66,7 @@ impl Broker {
             return;
         }
         for (item, part) in requested.iter().zip(&answer.partitions) {
-            assert!(item.partition == part.partition, "an answer is in the order of its request");
+            assert!(item.partition == part.partition, "a response must list partitions in request order");
             self.with_answer(from, item, cx, |replica, cx| apply_fetched(replica, part, cx));
             let held_until = self.throttled_until(part, cx);
             if let Some((fetcher, until)) = self.replicator.of(from).zip(held_until) {
@@ -82,12 +82,12 @@ impl Broker {
         }
     }
 
-    /// When a replica may fetch again that its throttle holds back.
+    /// Returns the time at which a throttled replica may fetch again, or `None` if the replica does not have to wait.
     fn throttled_until(&mut self, part: &FetchedPartition, cx: &Context<'_>) -> Option<Instant> {
         let (me, rate) = (self.core.setup.me, self.core.setup.config.follower_throttled_rate);
         let TopicPartition { partition: index, .. } = part.partition;
         let is_listed = self.core.partitions.get(part.partition)?.log().config().throttled_followers.has(index, me);
-        // Held back, a replica in sync would fall out of the ISR.
+        // Never throttle an in-sync replica, because it would fall out of the ISR.
         let is_in_sync = || self.core.image.partition(part.partition).is_some_and(|facts| facts.isr.contains(me));
         if !is_listed || part.batches.is_empty() || is_in_sync() {
             return None;
@@ -104,7 +104,7 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         for (item, part) in requested.iter().zip(&answer.partitions) {
-            assert!(item.partition == part.partition, "an answer is in the order of its request");
+            assert!(item.partition == part.partition, "a response must list partitions in request order");
             self.with_answer(from, item, cx, |replica, cx| apply_epoch_end(replica, part, cx));
         }
     }
@@ -118,12 +118,12 @@ impl Broker {
         cx: &mut Context<'_>,
     ) {
         for (item, part) in requested.iter().zip(&answer.partitions) {
-            assert!(item.partition == part.partition, "an answer is in the order of its request");
+            assert!(item.partition == part.partition, "a response must list partitions in request order");
             self.with_answer(from, item, cx, |replica, cx| apply(replica, part, cx));
         }
     }
 
-    /// Applies a part of an answer to its replica, if it is still valid. If the disk fails, the replica is no longer fetched.
+    /// Applies the response for one partition if the response is still valid. Stops fetching the partition if the disk fails.
     fn with_answer(
         &mut self,
         from: ProcessId,
@@ -133,12 +133,12 @@ impl Broker {
     ) {
         let Some(fetcher) = self.replicator.of(from).filter(|fetcher| fetcher.is_current(requested)) else { return };
         let Some(replica) = self.core.partitions.get_mut(requested.partition) else { return };
-        // The log may have been truncated while the answer was on its way (KAFKA-7786).
+        // The log may have been truncated while the request was in flight (KAFKA-7786).
         if replica.log().end_offset() != requested.from {
             return;
         }
         let applied = apply(replica, cx);
-        // A failed disk does not recover in this life of the broker, so retrying is useless.
+        // A failed disk stays offline until the broker restarts, so there is no point in retrying.
         let next_action = if replica.is_offline() { NextAction::Wait } else { applied.next_action };
         let backs_off_until = cx.mono().plus(self.core.setup.config.replica_fetch_backoff);
         fetcher.set_next_action(requested.partition, next_action, backs_off_until);
@@ -148,13 +148,13 @@ impl Broker {
     }
 }
 
-/// Applies one partition's part of a Fetch response.
+/// Applies the Fetch response for one partition.
 fn apply_fetched(replica: &mut Partition, part: &FetchedPartition, cx: &mut Context<'_>) -> Applied {
     if let Some(code) = part.error {
         return Applied::then(action_after_error(code));
     }
-    // Nothing else of the answer is used: the high watermark and the log start offset count for a log that matches the leader's
-    // (`AbstractFetcherThread.processFetchRequest`).
+    // Ignore the rest of the response, because the high watermark and the log start offset apply only to a log that matches the
+    // leader's log (`AbstractFetcherThread.processFetchRequest`).
     if let Some(diverging) = part.diverging_epoch {
         replica.truncate_to_divergence(diverging, cx);
         return Applied::then(NextAction::Truncated);
@@ -162,12 +162,12 @@ fn apply_fetched(replica: &mut Partition, part: &FetchedPartition, cx: &mut Cont
     let leaders = LeaderOffsets { high_watermark: part.high_watermark, log_start: part.log_start_offset };
     match replica.append_fetched(&part.batches, leaders, cx) {
         Ok(high_watermark) => Applied { next_action: NextAction::Request(RequestKind::Batches), high_watermark },
-        // Corrupt batches may have been damaged on their way. They are fetched again.
+        // The batches may have been corrupted in transit, so fetch them again.
         Err(_) => Applied::then(NextAction::BackOff),
     }
 }
 
-/// Applies the end offset of the follower's last epoch: the older rules of truncation.
+/// Truncates the log based on an OffsetForLeaderEpoch response, which the older truncation protocols use.
 fn apply_epoch_end(replica: &mut Partition, part: &EndOffset, cx: &mut Context<'_>) -> Applied {
     if let Some(code) = part.error {
         return Applied::then(action_after_error(code));
@@ -175,15 +175,16 @@ fn apply_epoch_end(replica: &mut Partition, part: &EndOffset, cx: &mut Context<'
     let known = part.leader_epoch.zip(part.end_offset);
     let known = known.map(|(epoch, end_offset)| DivergingEpoch { epoch, end_offset });
     let is_aligned = replica.truncate_to_end_of_epoch(known, cx);
-    // After a truncation the logs may still diverge below, at an older epoch, so the next one is compared, too (KIP-279).
+    // After a truncation, the logs may still diverge in an older epoch, so check that epoch next (KIP-279).
     Applied::then(NextAction::Request(if is_aligned { RequestKind::Batches } else { RequestKind::EndOfEpoch }))
 }
 
-/// Applies the leader's log end offset: a longer log is truncated to it; a shorter one is below the leader's start.
+/// Applies the leader's log end offset after an out-of-range fetch. A follower that is ahead of the leader truncates its log, and
+/// any other follower requests the leader's log start offset.
 fn apply_leader_end(replica: &mut Partition, part: &ListedOffset, cx: &mut Context<'_>) -> Applied {
     Applied::then(match (part.error, part.offset) {
-        // This happens after an unclean election. The records below may differ from the leader's, too, which Kafka accepts here
-        // (`AbstractFetcherThread.fetchOffsetAndTruncate`).
+        // A follower can be ahead of the leader after an unclean leader election. Earlier records may differ too, but Kafka accepts
+        // that risk (`AbstractFetcherThread.fetchOffsetAndTruncate`).
         (None, Some(leader_end)) if leader_end < replica.log().end_offset() => {
             replica.truncate_to_leader_end(leader_end, cx);
             NextAction::Request(RequestKind::Batches)
@@ -194,12 +195,13 @@ fn apply_leader_end(replica: &mut Partition, part: &ListedOffset, cx: &mut Conte
     })
 }
 
-/// Applies the leader's log start offset: a log that ends before it starts anew there.
+/// Applies the leader's log start offset. If the follower's log ends before that offset, the follower resets its log to that
+/// offset.
 fn apply_leader_start(replica: &mut Partition, part: &ListedOffset, cx: &mut Context<'_>) -> Applied {
     Applied::then(match (part.error, part.offset) {
         (None, Some(leader_start)) => {
-            // The leader has deleted what comes after this log. With a gap in it, offsets would no longer be continuous, so all
-            // its records go.
+            // The leader has deleted the records that this follower needs next. Keeping the old records would leave a gap in the
+            // log, so delete them all.
             if leader_start > replica.log().end_offset() {
                 replica.restart_at(leader_start, cx);
             }
@@ -210,9 +212,10 @@ fn apply_leader_start(replica: &mut Partition, part: &ListedOffset, cx: &mut Con
     })
 }
 
-/// A fenced follower waits for newer metadata; one outside the leader's log requests its limits; others retry.
+/// Decides how a follower reacts to an error. A fenced follower waits for newer metadata, an out-of-range follower requests the
+/// leader's offsets, and any other error causes a retry after a backoff.
 fn action_after_error(code: ErrorCode) -> NextAction {
-    // The leader has a newer epoch than this broker, whose metadata will tell it what to do.
+    // The leader has a newer epoch, so wait until this broker's metadata catches up.
     if code == ErrorCode::FencedLeaderEpoch {
         NextAction::Wait
     } else if code == ErrorCode::OffsetOutOfRange {

@@ -1,25 +1,28 @@
-//! Replication from other leaders: one fetcher per leader, with its own connection and one request in flight.
+//! The replica fetchers, which copy records from partition leaders to this broker's followers.
 //!
-//! A fetcher requests all its partitions at once, each from its log end offset, and again as soon as it has the answer. A
-//! partition with an error backs off for `replica.fetch.backoff.ms`; a fenced one waits until the metadata has a newer epoch. If
-//! a log is wholly outside the leader's, its leader's log end offset is requested, then the log start offset. Partitions that got
-//! records move to the end of the queue, so that full answers do not starve the last ones.
+//! The broker runs one fetcher per leader. Each fetcher has a dedicated connection and at most one request in flight. A Fetch
+//! request asks for all of the fetcher's partitions, each from its log end offset, and the fetcher sends the next request as soon
+//! as the response arrives. Partitions that received records move to the end of the queue, so that the response size limit cannot
+//! starve the other partitions.
 //!
-//! Under the older rules of truncation a new follower requests the end offset of its last epoch before it fetches.
+//! After an error, a partition backs off for `replica.fetch.backoff.ms`. If the follower's leader epoch was fenced, the partition
+//! instead waits until the metadata provides a newer epoch. If the fetch offset is outside the leader's log, the fetcher requests
+//! the leader's log end offset and then its log start offset to decide where to continue. With the older truncation protocols, a
+//! new follower requests the end offset of its last epoch before it starts fetching.
 //!
-//! * [`requests`]: the requests of a fetcher.
-//! * [`answers`]: applying the answers to the replicas.
-//! * [`throttle`]: the limit for replicas that a reassignment adds (KIP-73).
+//! Invariant: every request carries the leader epoch that this broker knows. A response is applied only if the replica is still a
+//! follower in that epoch and its log still ends at the fetch offset (KAFKA-7786).
 //!
-//! Invariant: a request has the leader epoch that this broker knows, and its answer is applied only if the partition is still
-//! followed in that epoch and its log still ends at the fetch offset (KAFKA-7786).
+//! Source: Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `AbstractFetcherManager`.
 //!
-//! Source: Kafka's `AbstractFetcherThread`, `ReplicaFetcherThread`, `AbstractFetcherManager`. Called by: [`super::Broker`].
+//! Not modeled: multiple fetchers per leader.
 //!
-//! Not modelled: several fetchers per leader.
+//! * [`requests`] builds and sends a fetcher's requests.
+//! * [`answers`] applies the responses to the replicas.
+//! * [`throttle`] limits the fetch rate of replicas that a reassignment adds (KIP-73).
 //!
-//! Tests: situations in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; what a follower does with an answer
-//! in `tests/machines/golden/replica`. Its laws are the checks, under `scenarios/chaos/storm.toml`.
+//! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; a follower's response handling in
+//! `tests/machines/golden/replica`. The checks verify the invariants under `scenarios/chaos/storm.toml`.
 
 mod answers;
 mod requests;
@@ -31,7 +34,7 @@ use tribunal_model::event::Purpose;
 use tribunal_model::ids::{BrokerId, CorrelationId, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal_model::time::{Instant, Trail};
 
-/// The fetchers of one broker, by leader.
+/// A broker's replica fetchers, one per leader.
 #[derive(Clone, Debug, Default)]
 pub struct Replicator {
     fetchers: Vec<Fetcher>,
@@ -42,12 +45,12 @@ pub struct Replicator {
 #[derive(Clone, Debug)]
 struct Fetcher {
     leader: BrokerId,
-    /// Sorted by partition.
+    /// The partitions to fetch, in sorted order.
     followed: Vec<FollowedPartition>,
-    /// The number of answers with records.
+    /// The number of Fetch responses that this fetcher has processed.
     served: u64,
     in_flight: Option<InFlightFetcherRequest>,
-    /// When to send the next request, after a lost connection or while every partition backs off.
+    /// The time of the next request, if the connection was lost or every partition is backing off.
     next_request_at: Option<(Instant, Trail)>,
 }
 
@@ -57,22 +60,23 @@ struct FollowedPartition {
     epoch: LeaderEpoch,
     kind: RequestKind,
     backs_off_until: Option<Instant>,
-    /// The last request returned an error.
+    /// Whether the last request for the partition failed.
     was_refused: bool,
-    /// The number of the answer that last had records for it. The partition that waited longest is requested first.
+    /// The sequence number of the last response that contained records for this partition. The partition that has waited longest is
+    /// requested first.
     served_at: u64,
 }
 
-/// The next request of a follower, in the order of priority.
+/// The kind of request that a follower needs next. The variants are listed from highest to lowest priority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum RequestKind {
-    /// Under the older rules, before the first fetch: the end offset of its last epoch in the leader's log.
+    /// Request the end offset of the follower's last epoch. The older truncation protocols do this before the first fetch.
     EndOfEpoch,
-    /// Its log is outside the leader's: the leader's log end offset.
+    /// Request the leader's log end offset, because the fetch offset was out of range.
     LeaderEnd,
-    /// After that: the leader's log start offset.
+    /// Request the leader's log start offset, because the log end offset did not explain the out-of-range error.
     LeaderStart,
-    /// Records.
+    /// Fetch records.
     Batches,
 }
 
@@ -94,25 +98,25 @@ struct PartitionRequest {
     about: Option<LeaderEpoch>,
 }
 
-/// What follows an answer for a partition.
+/// The next action for a partition after a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextAction {
     Request(RequestKind),
     BackOff,
-    /// Its log was truncated to the point of divergence: it fetches from there.
+    /// Resume fetching from the divergence point, to which the log has just been truncated.
     Truncated,
-    /// It is fenced: it waits for newer metadata.
+    /// Stop fetching until newer metadata arrives, for example because the follower's epoch was fenced.
     Wait,
 }
 
 impl Replicator {
-    /// Fetches a partition from the leader that its replica follows, or not at all without a leader.
+    /// Starts fetching a partition from its leader, or stops fetching the partition if it has no leader.
     pub(super) fn follow(&mut self, partition: TopicPartition, replica: &Partition, cx: &mut Context<'_>) {
         let (Some(leader), Some(epoch)) = (replica.followed_leader(), replica.epoch()) else {
             self.forget(partition, cx);
             return;
         };
-        // A change of the ISR or the replicas keeps the leader epoch: the request in flight stays valid.
+        // A change to the ISR or the replica list does not change the leader epoch, so the in-flight request stays valid.
         if self.is_followed(partition, leader, epoch) {
             return;
         }
@@ -130,12 +134,12 @@ impl Replicator {
         let entry =
             FollowedPartition { partition, epoch, kind, backs_off_until: None, was_refused: false, served_at: fetcher.served };
         match fetcher.index_of(partition) {
-            Ok(_) => panic!("the fetcher was removed in this turn"),
+            Ok(_) => panic!("the partition was just removed from its fetcher"),
             Err(index) => fetcher.followed.insert(index, entry),
         }
     }
 
-    /// Stops fetching a partition. A fetcher without partitions is removed, and its connection closed.
+    /// Stops fetching a partition. If that leaves a fetcher with no partitions, removes the fetcher and closes its connection.
     pub(super) fn forget(&mut self, partition: TopicPartition, cx: &mut Context<'_>) {
         self.fetchers.retain_mut(|fetcher| {
             let Ok(index) = fetcher.index_of(partition) else { return true };
@@ -147,7 +151,7 @@ impl Replicator {
         });
     }
 
-    /// When to send the next request, or to time out.
+    /// Returns the time of the next request or timeout.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
         let deadline = |fetcher: &Fetcher| match &fetcher.in_flight {
@@ -175,12 +179,12 @@ impl Fetcher {
         self.followed.binary_search_by_key(&partition, |known| known.partition)
     }
 
-    /// The partitions that do not back off.
+    /// Returns the partitions that are not backing off.
     fn ready(&self, now: Instant) -> impl Iterator<Item = &FollowedPartition> {
         self.followed.iter().filter(move |known| known.backs_off_until.is_none_or(|until| until <= now))
     }
 
-    /// These partitions got records.
+    /// Moves the partitions that received records to the end of the fetch order.
     fn note_served(&mut self, partitions: impl Iterator<Item = TopicPartition>) {
         self.served += 1;
         for partition in partitions {
@@ -202,8 +206,8 @@ impl Fetcher {
                     known.was_refused &= kind != RequestKind::Batches;
                 }
             }
-            // Kafka creates the state of a truncated partition anew with the delay of the old one, which starts again: a
-            // partition that had an error and then has to truncate backs off twice
+            // Kafka recreates the fetch state of a truncated partition with the previous delay, which restarts the backoff. A
+            // partition that had an error and then truncates therefore backs off twice
             // (`updateFetchOffsetAndMaybeMarkTruncationComplete`).
             NextAction::Truncated => {
                 if let Some(known) = self.followed.get_mut(index) {
@@ -224,7 +228,7 @@ impl Fetcher {
         }
     }
 
-    /// Whether the answer to this request is still valid for the partition.
+    /// Returns whether the partition is still being fetched in the leader epoch of the request.
     fn is_current(&self, requested: &PartitionRequest) -> bool {
         let known = self.index_of(requested.partition).ok().and_then(|index| self.followed.get(index));
         known.is_some_and(|known| known.epoch == requested.epoch)

@@ -1,8 +1,9 @@
-//! The requests of a fetcher to its leader.
+//! Builds and sends a fetcher's requests to its leader.
 //!
-//! Invariant: a fetcher has one request in flight, of one kind.
+//! A fetcher sends OffsetForLeaderEpoch and ListOffsets requests before Fetch requests, so that a follower truncates its log before
+//! it appends more records.
 //!
-//! Called by: [`Broker`], after everything that may have made a fetcher idle or given it something to do.
+//! Invariant: a fetcher has at most one request in flight, and all partitions in a request need the same kind of request.
 
 use super::{FollowedPartition, InFlightFetcherRequest, PartitionRequest, RequestKind};
 use crate::broker::Broker;
@@ -17,7 +18,7 @@ use tribunal_model::protocol::{
 };
 
 impl Broker {
-    /// Sends the next request of every idle fetcher.
+    /// Sends the next request for every idle fetcher.
     pub(in crate::broker) fn replicate(&mut self, cx: &mut Context<'_>) {
         for index in 0..self.replicator.fetchers.len() {
             self.send_next_request(index, cx);
@@ -48,7 +49,7 @@ impl Broker {
         }
     }
 
-    /// Sends the next request to this leader, if it still has a fetcher.
+    /// Sends the next request to `leader` if a fetcher for that leader still exists.
     pub(super) fn request_next(&mut self, leader: ProcessId, cx: &mut Context<'_>) {
         let index = self.replicator.fetchers.iter().position(|fetcher| ProcessId::Broker(fetcher.leader) == leader);
         if let Some(index) = index {
@@ -56,7 +57,7 @@ impl Broker {
         }
     }
 
-    /// Sends the next request of a fetcher, unless it has to wait.
+    /// Sends a fetcher's next request, unless the fetcher is backing off or already has a request in flight.
     fn send_next_request(&mut self, index: usize, cx: &mut Context<'_>) {
         let now = cx.mono();
         let Some(fetcher) = self.replicator.fetchers.get_mut(index) else { return };
@@ -66,20 +67,20 @@ impl Broker {
         }
         for known in fetcher.followed.iter_mut().filter(|known| known.kind == RequestKind::EndOfEpoch) {
             let replica = self.core.partitions.get(known.partition);
-            // A log without records has no epoch that could diverge.
+            // An empty log cannot have diverged, so skip the epoch check.
             if replica.is_some_and(|replica| replica.epoch_to_ask_about().is_none()) {
                 known.kind = RequestKind::Batches;
             }
         }
-        // Truncation comes before fetching: records appended to a diverging log would have to be truncated, too.
+        // Truncate before fetching, because records appended to a diverged log would have to be truncated too.
         let Some(kind) = fetcher.ready(now).map(|known| known.kind).min() else {
             let earliest = fetcher.followed.iter().filter_map(|known| known.backs_off_until).min();
             fetcher.next_request_at = earliest.map(|at| (at, cx.trail()));
             return;
         };
         let mut ready: Vec<_> = fetcher.ready(now).filter(|known| known.kind == kind).collect();
-        // The partitions that waited longest come first, because a full answer has no room for the last ones
-        // (`AbstractFetcherThread` moves those that were served to the end).
+        // List the partitions that have waited longest first, because the response may fill up before it reaches the last
+        // partitions. `AbstractFetcherThread` likewise moves served partitions to the end.
         ready.sort_by_key(|known| known.served_at);
         let requested = ready.into_iter().filter_map(|known| request_of(known, &self.core.partitions)).collect::<Vec<_>>();
         let request = self.replication_request(kind, &requested);
@@ -110,8 +111,8 @@ impl Broker {
     fn fetch_request(&self, requested: &[PartitionRequest]) -> FetchRequest {
         let config = &self.core.setup.config;
         FetchRequest {
-            // With the broker epoch the leader notices fetches of a former life of this broker, which do not qualify it for the
-            // ISR (KIP-903).
+            // The broker epoch lets the leader detect fetches from a previous incarnation of this broker, which must not qualify
+            // the broker for the ISR (KIP-903).
             replica: Some(ReplicaState { broker: self.core.setup.me, epoch: self.lifecycle.epoch(), directory: None }),
             rack: None,
             isolation: IsolationLevel::ReadUncommitted,
@@ -127,18 +128,18 @@ impl Broker {
         let (fetch_offset, last_fetched_epoch) = replica.fetch_position();
         Some(FetchPartition {
             partition: requested.partition,
-            // A leader with another epoch rejects the fetch, instead of taking it for an acknowledgement (KIP-320).
+            // A leader in a different epoch rejects the fetch instead of counting it as an acknowledgment (KIP-320).
             current_leader_epoch: Some(requested.epoch),
             fetch_offset,
             last_fetched_epoch,
-            // The leader answers DeleteRecords when the start offsets of all replicas have followed (KIP-107).
+            // The leader completes a DeleteRecords request once all replicas have reported the new log start offset (KIP-107).
             log_start_offset: replica.log().start_offset(),
             partition_max_bytes: self.core.setup.config.replica_fetch_max_bytes,
         })
     }
 }
 
-/// The request of one partition; `None` if its replica is gone or needs nothing.
+/// Builds the request for one partition. Returns `None` if the replica is gone or has nothing to request.
 fn request_of(known: &FollowedPartition, partitions: &Partitions) -> Option<PartitionRequest> {
     let replica = partitions.get(known.partition)?;
     let about = match known.kind {

@@ -1,22 +1,26 @@
-//! The throttle of reassignments (KIP-73): how many bytes a second a broker fetches of throttled replicas that are not in sync yet.
+//! The replication throttle for partition reassignments (KIP-73).
 //!
-//! Source: Kafka's `ReplicationQuotaManager`, `LocalLeaderEndPoint.shouldFollowerThrottle`. Called by: [`super::answers`].
+//! The throttle limits how many bytes per second a broker fetches for throttled replicas that are not yet in the ISR.
 //!
-//! Kafka differs: leaders have a throttle of their own, to which `kafka-reassign-partitions` gives the same rate.
+//! Source: Kafka's `ReplicationQuotaManager`, `LocalLeaderEndPoint.shouldFollowerThrottle`.
+//!
+//! Kafka differs: Kafka also has a throttle on the leader side, which `kafka-reassign-partitions` sets to the same rate.
 
 use tribunal_model::time::{Duration, Instant};
 
-/// Over how many seconds the rate is measured: `replication.quota.window.num` windows of `replication.quota.window.size.seconds`.
+/// The period over which the rate is measured, in seconds. This equals `replication.quota.window.num` times
+/// `replication.quota.window.size.seconds`.
 const WINDOW_SECONDS: u64 = 11;
 
-/// What was fetched of throttled replicas, in order of time.
+/// The number of bytes recently fetched for throttled replicas, in chronological order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Throttle {
     fetched: Vec<(Instant, u64)>,
 }
 
 impl Throttle {
-    /// Notes fetched bytes. Returns when throttled replicas may be fetched again, if they have to wait. `rate`: bytes a second.
+    /// Records fetched bytes. If the limit of `rate` bytes per second is exceeded, returns the time at which throttled replicas may
+    /// fetch again.
     pub(super) fn note(&mut self, bytes: u64, rate: u64, now: Instant) -> Option<Instant> {
         let counts_until = |at: Instant| at.plus(Duration::from_millis(WINDOW_SECONDS * 1_000));
         self.fetched.retain(|(at, _)| counts_until(*at) > now);
