@@ -1,26 +1,28 @@
-//! The types of fields: fixed-width numbers, strings, bytes, arrays, nullable structs and tagged fields.
+//! Encodes and decodes the field types of the Kafka protocol: fixed-width numbers, strings, bytes, arrays, nullable structs and
+//! tagged fields.
 //!
-//! Since KIP-482 a version of an API may be *flexible*: lengths are unsigned varints of the length plus one, and every struct ends
-//! with tagged fields, of which a reader keeps or ignores those that it does not know.
+//! Since KIP-482, an API version can be *flexible*. In a flexible version, each length is encoded as an unsigned varint that holds
+//! the length plus one, and every struct ends with a list of tagged fields. A decoder can preserve or ignore the tagged fields that
+//! it does not recognize.
 
 use bytes::{Buf as _, Bytes};
 use thiserror::Error;
 
-/// Why bytes are not a message.
+/// An error that occurs while decoding a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum WireError {
     #[error("the message ends before its last field")]
     Truncated,
-    /// Reported before anything of that size is allocated.
-    #[error("a length is larger than the rest of the message")]
+    /// A length exceeds the remaining input. The decoder detects this error before allocating any memory for the value.
+    #[error("a length field exceeds the remaining size of the message")]
     TooLong,
-    #[error("a field that must have a value is null")]
+    #[error("a non-nullable field is null")]
     Null,
-    #[error("a string is not UTF-8")]
+    #[error("a string is not valid UTF-8")]
     NotText,
-    #[error("a variable-length integer has more than 5 bytes")]
+    #[error("a varint is longer than 5 bytes")]
     Varint,
-    #[error("the arrays have more than {ELEMENTS_MAX} elements")]
+    #[error("the message has more than {ELEMENTS_MAX} array elements in total")]
     TooMany,
 }
 
@@ -31,11 +33,11 @@ pub struct Version {
     pub is_flexible: bool,
 }
 
-/// The most elements that all arrays of a message may have together. An element takes one byte of the frame at least, but up to a few
-/// hundred in memory.
+/// The maximum total number of array elements in one message. The limit is needed because an element can take as little as one byte
+/// in the frame but a few hundred bytes in memory.
 const ELEMENTS_MAX: usize = 1_000_000;
 
-/// The unread part of a frame.
+/// A cursor over the unread part of a frame.
 #[derive(Clone, Debug)]
 pub struct Reader {
     rest: Bytes,
@@ -48,18 +50,19 @@ impl Reader {
         Self { rest: frame, elements: 0 }
     }
 
-    /// What was not read.
+    /// Returns the bytes that have not been read yet.
     #[must_use]
     pub fn rest(&self) -> &Bytes {
         &self.rest
     }
 
-    /// The next `count` bytes, which are not copied. Errors: [`WireError::TooLong`].
+    /// Returns the next `count` bytes without copying them. Returns [`WireError::TooLong`] if fewer bytes remain.
     pub fn take(&mut self, count: usize) -> Result<Bytes, WireError> {
         if count > self.rest.len() { Err(WireError::TooLong) } else { Ok(self.rest.split_to(count)) }
     }
 
-    /// An unsigned varint of at most 32 bits. Errors: [`WireError::Truncated`], [`WireError::Varint`].
+    /// Reads an unsigned varint of at most 32 bits. Returns [`WireError::Truncated`] if the input ends early, and
+    /// [`WireError::Varint`] if the varint is too long.
     pub fn varint(&mut self) -> Result<u32, WireError> {
         let mut value = 0_u32;
         for shift in [0, 7, 14, 21, 28] {
@@ -72,22 +75,24 @@ impl Reader {
         Err(WireError::Varint)
     }
 
-    /// The length of a string, of bytes or of an array; `None` for null. `read_plain` reads it in versions that are not flexible.
+    /// Reads the length of a string, a byte sequence or an array, and returns `None` for null. Non-flexible versions use
+    /// `read_plain` to read the length.
     fn length(&mut self, at: Version, read_plain: fn(&mut Self) -> Result<i32, WireError>) -> Result<Option<usize>, WireError> {
         let length = if at.is_flexible {
             self.varint()?.checked_sub(1)
         } else {
-            // Any negative length is null for Kafka's older clients, though -1 is the only one that is written.
+            // Older Kafka clients treat any negative length as null, although only -1 is ever written.
             u32::try_from(read_plain(self)?).ok()
         };
         let length = length.map(|length| usize::try_from(length).map_err(|_| WireError::TooLong)).transpose()?;
-        // Every element has one byte at least, so this holds for arrays, too.
+        // Every element takes at least one byte, so this check is valid for arrays too.
         if length.is_some_and(|length| length > self.rest.len()) { Err(WireError::TooLong) } else { Ok(length) }
     }
 
-    /// The tagged fields at the end of a struct. `read_known` reads one and returns true, or returns false; the others are returned.
+    /// Reads the tagged fields at the end of a struct and returns the unrecognized fields. `read_known` must read a field and
+    /// return `true`, or return `false` if it does not recognize the tag.
     ///
-    /// Errors: as for any field.
+    /// Returns an error if a field is malformed.
     pub fn tagged(&mut self, mut read_known: impl FnMut(u32, &mut Self) -> Result<bool, WireError>) -> Result<Tags, WireError> {
         let count = self.varint()?;
         let mut unknown = Tags::new();
@@ -114,20 +119,20 @@ impl Reader {
 
 const PLAIN: Version = Version { number: 0, is_flexible: false };
 
-/// Tagged fields that are not known here: their tags and their content.
+/// The tags and raw contents of unrecognized tagged fields.
 pub type Tags = Vec<(u32, Bytes)>;
 
-/// A type of fields.
+/// A field type that can be encoded and decoded in the Kafka protocol.
 pub trait Wire: Sized {
-    /// Errors: the bytes are no such value.
+    /// Decodes a value. Returns an error if the input is not a valid encoding of this type.
     fn read(input: &mut Reader, at: Version) -> Result<Self, WireError>;
     fn write(&self, out: &mut Vec<u8>, at: Version);
 }
 
-/// A struct of fields: what an array may have as elements, and what is null by a byte of its own.
+/// A protocol struct, which can be an array element. A nullable struct is preceded by a byte that indicates whether it is null.
 pub trait Struct: Wire {}
 
-/// A topic id and the like (KIP-516); all zeros stands for none.
+/// A UUID, such as a topic ID (KIP-516). The all-zero value represents the absence of an ID.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Uuid(pub [u8; 16]);
 
@@ -178,10 +183,11 @@ pub fn put_varint(mut value: u32, out: &mut Vec<u8>) {
     out.push(value.to_le_bytes()[0]);
 }
 
-/// Writes the length of a string (`is_short`), of bytes or of an array; `None` for null.
+/// Writes the length of a string (if `is_short` is true), a byte sequence or an array. `None` is written as null.
 ///
 /// # Panics
-/// For a length that the protocol cannot express: our own answers are far shorter.
+///
+/// Panics if the protocol cannot represent the length. Tribunal's responses stay far below that limit.
 fn put_length(length: Option<usize>, is_short: bool, out: &mut Vec<u8>, at: Version) {
     let length = length.map(|length| i32::try_from(length).expect("messages are shorter than 2 GiB"));
     if at.is_flexible {
@@ -245,7 +251,8 @@ impl<T: Wire> Wire for Option<Vec<T>> {
     fn read(input: &mut Reader, at: Version) -> Result<Self, WireError> {
         let Some(length) = input.length(at, |input| i32::read(input, PLAIN))? else { return Ok(None) };
         input.count_elements(length)?;
-        // It grows with what is really there, since a struct takes more memory than a byte of the frame.
+        // Grow the list as elements are decoded instead of preallocating it, because a struct takes far more memory than its
+        // minimum encoded size.
         let mut list = Vec::new();
         for _ in 0..length {
             list.push(T::read(input, at)?);
@@ -286,8 +293,8 @@ impl<T: Struct> Wire for Option<T> {
     }
 }
 
-/// Writes tagged fields in the order of their tags: those that are known (`None` where the version has none, or the value is the
-/// default), and those that were kept when the struct was read.
+/// Writes tagged fields in tag order. `known` holds the fields that exist in this version and have a non-default value, and
+/// `unknown` holds the unrecognized fields that were preserved during decoding.
 pub fn put_tagged(mut known: Tags, unknown: &Tags, out: &mut Vec<u8>) {
     known.extend(unknown.iter().cloned());
     known.sort_by_key(|(tag, _)| *tag);

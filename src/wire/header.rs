@@ -1,35 +1,36 @@
-//! The headers of requests and responses.
+//! Request and response headers.
 
 use bytes::Bytes;
 
 use super::codec::{Reader, Version, Wire, WireError};
 
-/// What stands in front of every request.
+/// The header that precedes every request body.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RequestHeader {
     pub api_key: i16,
     pub api_version: i16,
-    /// Its answer has the same number.
+    /// The ID that the response repeats, so that the client can match the response to its request.
     pub correlation_id: i32,
-    /// `client.id`
+    /// The client's `client.id` setting.
     pub client_id: Option<String>,
 }
 
 impl RequestHeader {
-    /// The number of bytes from which [`RequestHeader::peek`] tells the API and its version.
+    /// The number of bytes that [`RequestHeader::peek`] needs to determine the API key and version.
     pub const PEEKED: usize = 4;
 
-    /// The API and the version of a request, from its first bytes.
+    /// Returns the API key and version from the first bytes of a request.
     #[must_use]
     pub fn peek(frame: &[u8]) -> Option<(i16, i16)> {
         let [key, key2, version, version2, ..] = frame else { return None };
         Some((i16::from_be_bytes([*key, *key2]), i16::from_be_bytes([*version, *version2])))
     }
 
-    /// Reads a header, whose second version comes with flexible versions of the API. Errors: the frame has no such header.
+    /// Reads a request header. Flexible API versions use header version 2, which adds tagged fields. Returns an error if the header
+    /// is malformed.
     pub fn read(input: &mut Reader, is_flexible: bool) -> Result<Self, WireError> {
-        // The client id has a length of two bytes in flexible versions, too: any broker must be able to read the header of
-        // ApiVersions, by which a client learns what else the broker understands.
+        // The client ID has a two-byte length even in flexible versions. Every broker must be able to read the header of an
+        // ApiVersions request, because clients use that request to discover which versions the broker supports.
         let plain = Version { number: 0, is_flexible: false };
         let header = Self {
             api_key: Wire::read(input, plain)?,
@@ -44,7 +45,7 @@ impl RequestHeader {
     }
 }
 
-/// The header of a response, without the length of the frame.
+/// Encodes a response header without the frame's length prefix.
 #[must_use]
 pub fn response_header(correlation_id: i32, is_flexible: bool) -> Bytes {
     let mut header = correlation_id.to_be_bytes().to_vec();

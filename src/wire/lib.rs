@@ -1,14 +1,18 @@
-//! Kafka's wire protocol: the bodies and headers of requests and responses, in every version that Tribunal serves.
+//! Kafka's wire protocol, with the request and response formats for every API version that Tribunal serves.
 //!
-//! * [`codec`]: the types of fields, and how they are read and written.
-//! * [`message`]: the macro that makes structs of the table of fields.
-//! * [`messages`]: that table, generated from Kafka's message definitions by `examples/generate.rs`.
-//! * [`header`]: the headers in front of the bodies.
+//! Each request or response is a length-prefixed frame that contains a header and a body. The request header specifies the API key
+//! and version, which determine the fields of both the request body and the response body.
 //!
-//! A struct has the fields of all versions. Those that a version does not have are not written, and have their default when they
-//! are read. Record batches stay bytes, and share the memory of the frame.
+//! Each message struct contains the fields of all versions. A field that does not exist in a given version is omitted during
+//! encoding and set to its default during decoding. Record batches are not decoded, and they share the memory of the frame.
 //!
-//! Invariant: what is read takes memory in proportion to the frame, whatever lengths it claims.
+//! Invariant: the memory used by a decoded message is proportional to the size of the frame, regardless of the lengths that the
+//! frame declares.
+//!
+//! * [`codec`] encodes and decodes the field types.
+//! * [`message`] contains the macro that generates structs from a table of fields.
+//! * [`messages`] contains the field table, which `examples/generate.rs` generates from Kafka's message definitions.
+//! * [`header`] defines the request and response headers.
 
 pub mod codec;
 pub mod header;

@@ -1,7 +1,7 @@
-//! Makes structs of a table of fields, with the versions that have each.
+//! A macro that generates message structs from a table of fields and their version ranges.
 
-/// `name: Type [versions] = default` is a field, and with `#N` before it a tagged one. The number behind the name of a struct is the
-/// first flexible version of its API.
+/// Generates structs with their encoding and decoding code. Each field is written as `name: Type [versions] = default`, and a `#N`
+/// prefix marks a field with tag `N`. The number after a struct's name is the first flexible version of its API.
 macro_rules! structs {
     ($($name:ident $flexible:literal {
         $($field:ident: $type:ty [$versions:expr] = $default:expr;)*
@@ -11,7 +11,7 @@ macro_rules! structs {
         pub struct $name {
             $(pub $field: $type,)*
             $(pub $tagged: $tagged_type,)*
-            /// Tagged fields of newer versions, which are written again.
+            /// Unrecognized tagged fields from newer versions, which are preserved when the struct is encoded again.
             pub unknown_tags: $crate::codec::Tags,
         }
 
@@ -28,7 +28,7 @@ macro_rules! structs {
                 input: &mut $crate::codec::Reader,
                 at: $crate::codec::Version,
             ) -> Result<Self, $crate::codec::WireError> {
-                #[allow(unused_mut, reason = "a struct without fields")]
+                #[allow(unused_mut, reason = "some structs have no fields")]
                 let mut read = Self::default();
                 $(if ($versions).contains(&at.number) {
                     read.$field = $crate::codec::Wire::read(input, at)?;

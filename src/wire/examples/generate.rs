@@ -1,4 +1,4 @@
-//! Writes `messages.rs` from Kafka's message definitions, which are JSON files with comments in two of its jars:
+//! Generates `messages.rs` from Kafka's message definitions, which are commented JSON files in two of Kafka's JAR files:
 //!
 //! ```text
 //! unzip kafka-clients-4.3.0.jar 'common/message/*'
@@ -6,14 +6,14 @@
 //! cargo run -p tribunal-wire --example generate -- common/message > src/wire/messages.rs
 //! ```
 //!
-//! With `--all` behind the folder it takes all APIs instead of those that are served.
+//! Pass `--all` after the directory to generate every API instead of only the APIs that Tribunal serves.
 
 use std::fmt::Write as _;
 use std::path::Path;
 
 use serde_json::Value;
 
-/// The APIs that Tribunal serves, and those that clients need an answer of to go on.
+/// The APIs that Tribunal serves, plus the APIs for which clients need some response in order to continue.
 const SERVED: &[&str] = &[
     "Produce",
     "Fetch",
@@ -72,7 +72,7 @@ const SERVED: &[&str] = &[
     "RemoveRaftVoter",
 ];
 
-/// The keys and values of `__consumer_offsets` that consumers are given.
+/// The record keys and values that consumers of `__consumer_offsets` receive.
 const GROUP_RECORDS: &[&str] = &[
     "OffsetCommitKey",
     "OffsetCommitValue",
@@ -101,7 +101,7 @@ type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
 
 fn main() -> Outcome<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let folder = arguments.first().ok_or("usage: generate FOLDER [--all]")?;
+    let folder = arguments.first().ok_or("usage: generate DIRECTORY [--all]")?;
     let takes_all = arguments.iter().any(|argument| argument == "--all");
     let mut messages = Vec::new();
     for entry in std::fs::read_dir(folder)? {
@@ -116,15 +116,15 @@ fn main() -> Outcome<()> {
     let mut names = String::new();
     for request in messages.iter().filter(|message| text(&message["type"]) == "request") {
         let name = text(&request["name"]);
-        let name = name.strip_suffix("Request").ok_or("a request is named so")?;
+        let name = name.strip_suffix("Request").ok_or("the name of a request definition must end in `Request`")?;
         writeln!(names, "    ({}, {name:?}),", number(&request["apiKey"]))?;
         if !takes_all && !SERVED.contains(&name) || text(&request["validVersions"]) == "none" {
             continue;
         }
         let response = messages.iter().find(|message| text(&message["name"]) == format!("{name}Response"));
-        let response = response.ok_or("every request has a response")?;
+        let response = response.ok_or("a request definition has no matching response definition")?;
         let (first, last) = range(&text(&request["validVersions"]));
-        // What a client may rely on is what the newest stable version says.
+        // Clients can rely only on stable versions, so omit an unstable latest version.
         let last = if request["latestVersionUnstable"] == Value::Bool(true) { last - 1 } else { last };
         let flexible = flexible_from(request);
         let module = snake(name);
@@ -140,11 +140,11 @@ fn main() -> Outcome<()> {
     }
     writeln!(out, "\npub mod group_records {{\n    use crate::codec::Uuid;\n    use bytes::Bytes;\n\n    structs! {{")?;
     for name in GROUP_RECORDS {
-        let record = messages.iter().find(|message| text(&message["name"]) == *name).ok_or("every record has a definition")?;
+        let record = messages.iter().find(|message| text(&message["name"]) == *name).ok_or("a group record has no definition; unzip the group coordinator JAR into the same directory")?;
         write_message(record, &mut out)?;
     }
     writeln!(out, "    }}\n}}")?;
-    // An import that a module does not need would be a warning.
+    // Unused imports would cause compiler warnings.
     let out = prune_imports(&out);
     print!("{out}");
     println!(
@@ -183,14 +183,14 @@ pub const NAMES: &[(i16, &str)] = &[
     Ok(())
 }
 
-/// Reads a definition: JSON with comments on lines of their own.
+/// Reads a message definition, which is JSON with full-line comments.
 fn read(path: &Path) -> Outcome<Value> {
     let text = std::fs::read_to_string(path)?;
     let lines: Vec<&str> = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
     serde_json::from_str(&lines.join("\n")).map_err(|error| format!("{}: {error}", path.display()).into())
 }
 
-/// A response whose structs have other names than those of the request, since both are in one module.
+/// Renames the response's structs whose names clash with the request's structs, because both are generated in the same module.
 fn with_own_names(request: &Value, response: &Value) -> Value {
     let taken = struct_names(request);
     let mut response = response.clone();
@@ -200,7 +200,7 @@ fn with_own_names(request: &Value, response: &Value) -> Value {
     response
 }
 
-/// The structs that a message defines besides itself.
+/// Returns the names of the nested and common structs that a message defines.
 fn struct_names(message: &Value) -> Vec<String> {
     let mut names: Vec<String> = list(&message["commonStructs"]).iter().map(|common| text(&common["name"])).collect();
     for field in list(&message["fields"]).iter().chain(list(&message["commonStructs"])) {
@@ -212,12 +212,13 @@ fn struct_names(message: &Value) -> Vec<String> {
     names
 }
 
-/// Renames a struct where it is defined and where it is used.
+/// Renames a struct in its definition and in every use.
 fn rename(part: &mut Value, from: &str, to: &str) {
     match part {
         Value::Array(items) => items.iter_mut().for_each(|item| rename(item, from, to)),
         Value::Object(fields) => {
-            // A field may be named as its struct; only an entry of `commonStructs` has no type.
+            // A field can have the same name as its struct type, so rename `name` only in `commonStructs` entries, which have no
+            // `type`.
             let keys: &[&str] = if fields.contains_key("type") { &["type"] } else { &["name"] };
             for key in keys {
                 if let Some(Value::String(name)) = fields.get_mut(*key)
@@ -241,7 +242,7 @@ fn write_message(message: &Value, out: &mut String) -> Outcome<()> {
     Ok(())
 }
 
-/// Writes a struct, then those that are defined within it.
+/// Writes a struct, followed by its nested structs.
 fn write_struct(name: &str, fields: &Value, flexible: i16, out: &mut String) -> Outcome<()> {
     writeln!(out, "        {name} {flexible} {{")?;
     let is_tagged = |field: &&Value| !field["tag"].is_null();
@@ -262,7 +263,7 @@ fn write_struct(name: &str, fields: &Value, flexible: i16, out: &mut String) -> 
     Ok(())
 }
 
-/// The Rust type of a field.
+/// Returns the Rust type of a field.
 fn kind(field: &Value) -> String {
     let name = text(&field["type"]);
     let plain = match name.strip_prefix("[]") {
@@ -292,9 +293,9 @@ fn is_nullable(field: &Value) -> bool {
     !field["nullableVersions"].is_null()
 }
 
-/// The value of a field in versions that do not have it.
+/// Returns the Rust expression for a field's default value, which applies in versions that lack the field.
 fn default(field: &Value) -> String {
-    // Without the key the default is an empty value.
+    // An explicit null means `None`, whereas a missing `default` key means an empty value.
     if field.get("default").is_some_and(Value::is_null) {
         return "None".to_owned();
     }
@@ -320,12 +321,12 @@ fn default(field: &Value) -> String {
     if is_nullable(field) { format!("Some({value})") } else { value }
 }
 
-/// The first flexible version; one that no API has for `none`.
+/// Returns the first flexible version, or `i16::MAX` if the definition specifies `none`.
 fn flexible_from(message: &Value) -> i16 {
     range(&text(&message["flexibleVersions"])).0
 }
 
-/// `3+`, `0-12` or `4`: the first and the last version.
+/// Parses a version range such as `3+`, `0-12` or `4` into its first and last version.
 fn range(versions: &str) -> (i16, i16) {
     let number = |text: &str| text.parse().unwrap_or(i16::MAX);
     match versions.split_once('-') {
@@ -337,7 +338,7 @@ fn range(versions: &str) -> (i16, i16) {
     }
 }
 
-/// The same as a range of Rust.
+/// Converts a version range into Rust range syntax.
 fn rust_range(versions: &str) -> String {
     match range(versions) {
         (first, i16::MAX) => format!("{first}.."),
@@ -357,7 +358,7 @@ fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// `TopicId` as `topic_id`.
+/// Converts a name to snake case, for example `TopicId` to `topic_id`.
 fn snake(name: &str) -> String {
     let mut snake = String::new();
     for letter in name.chars() {

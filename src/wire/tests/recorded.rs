@@ -1,9 +1,10 @@
-//! Bodies that public clients and Apache Kafka 4.3.0 have sent to each other: reading and writing them gives the same bytes.
+//! Checks that decoding and re-encoding message bodies reproduces the original bytes. The bodies were recorded between open-source
+//! clients and Apache Kafka 4.3.0.
 //!
-//! A line of `frames.txt` is an API key, 1 for a request or 0 for a response, a version, and the body in hexadecimal digits.
-//! `WIRE_FRAMES` names a file with more of them.
+//! Each line of `frames.txt` contains an API key, 1 for a request or 0 for a response, a version, and the body in hexadecimal. Set
+//! `WIRE_FRAMES` to the path of a larger file to test more frames.
 
-#![allow(clippy::disallowed_methods, reason = "a longer list of frames is named by the environment")]
+#![allow(clippy::disallowed_methods, reason = "an environment variable can specify a larger file of frames")]
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
 use std::collections::BTreeSet;
@@ -12,7 +13,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use tribunal_wire::{APIS, Reader, Version, Wire, WireError};
 
-/// Reads a body and writes it again. Returns also what was left of it. `None`: the API is not served.
+/// Decodes and re-encodes a body, and returns the new encoding together with any unread bytes. Returns `None` if the API is not
+/// served.
 fn read_and_write(key: i16, is_request: bool, version: i16, body: Bytes) -> Option<Result<(Vec<u8>, Bytes), WireError>> {
     fn again<T: Wire>(body: Bytes, at: Version) -> Result<(Vec<u8>, Bytes), WireError> {
         let mut input = Reader::new(body);
@@ -52,7 +54,7 @@ fn recorded_bodies_are_read_and_written_with_the_same_bytes() {
         let body = bytes_of(body);
         let Some(read) = read_and_write(key, direction == "1", version, body.clone().into()) else { continue };
         let (written, rest) = read.unwrap_or_else(|error| panic!("{error}: {line}"));
-        // A request of librdkafka has 3 bytes behind its last field, which servers ignore.
+        // One librdkafka request has 3 extra bytes after its last field, which brokers ignore.
         assert!(rest.len() <= 3, "{} bytes were not read: {line}", rest.len());
         assert_eq!(written, body[..body.len() - rest.len()], "{line}");
         apis.insert(key);
