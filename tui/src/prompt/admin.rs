@@ -1,4 +1,4 @@
-//! Requests of the admin client, and what their responses say.
+//! Sends admin client requests and extracts the results from their responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use tribunal::time::Timestamp;
 use super::configs::ConfigOwner;
 use super::error::CommandError;
 
-/// Where the log of a partition starts, and where it ends (exclusive).
+/// The log start offset and the exclusive end offset of a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct LogBounds {
     pub(super) start: Offset,
@@ -28,7 +28,8 @@ pub(super) struct TopicBounds {
     pub(super) partitions: BTreeMap<PartitionIndex, LogBounds>,
 }
 
-/// Runs an admin command. Errors are about `subject`, or have the code `invalid` if the command cannot be read.
+/// Runs an admin command. An error response is reported against `subject`, and a command that cannot be parsed fails with the code
+/// `invalid`.
 pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: ErrorCode) -> Result<Vec<Response>, CommandError> {
     let Answer { code, responses } = live.order(command).map_err(|mistake| CommandError::from_mistake(invalid, &mistake))?;
     match code {
@@ -41,7 +42,7 @@ pub(super) fn request(live: &mut Live, command: &str, subject: &str, invalid: Er
 pub(super) fn topic(live: &mut Live, name: &str) -> Result<MetadataTopic, CommandError> {
     check_topic_name(name)?;
     let responses = request(live, &format!("describe-topic {name}"), name, ErrorCode::InvalidTopicException)?;
-    // From the last response back: the client repeats a request after an error that it can retry.
+    // Search from the last response, because the client resends a request after a retriable error.
     let described = responses.into_iter().rev().find_map(|response| match response {
         Response::Metadata(metadata) => metadata.topics.into_iter().find(|topic| topic.name == name && topic.error.is_none()),
         _ => None,
@@ -49,7 +50,7 @@ pub(super) fn topic(live: &mut Live, name: &str) -> Result<MetadataTopic, Comman
     described.ok_or_else(|| CommandError::from_code(ErrorCode::UnknownTopicOrPartition, name))
 }
 
-/// Describes all topics, in the order of their names.
+/// Describes all topics, sorted by name.
 pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError> {
     let responses = request(live, "list-topics", "the topics", ErrorCode::InvalidRequest)?;
     let topics = responses.into_iter().rev().find_map(|response| match response {
@@ -62,7 +63,7 @@ pub(super) fn topics(live: &mut Live) -> Result<Vec<MetadataTopic>, CommandError
     Ok(topics)
 }
 
-/// Finds where the partitions of a topic start and end.
+/// Returns the start and end offsets of a topic's partitions.
 pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, CommandError> {
     check_topic_name(topic)?;
     let responses = request(live, &format!("list-offsets {topic}"), topic, ErrorCode::InvalidTopicException)?;
@@ -90,7 +91,8 @@ pub(super) fn bounds(live: &mut Live, topic: &str) -> Result<TopicBounds, Comman
     Ok(TopicBounds { topic, partitions: offsets.into_iter().map(|(partition, offsets)| (partition, bounds(offsets))).collect() })
 }
 
-/// Finds the first record of each partition whose timestamp is `at` or later. Leaves out partitions without one.
+/// Returns the offset of the first record in each partition whose timestamp is `at` or later. Partitions without such a record are
+/// omitted.
 pub(super) fn offsets_for_time(
     live: &mut Live,
     topic: &str,
@@ -104,12 +106,12 @@ pub(super) fn offsets_for_time(
         Response::ListOffsets(listed) => Some(listed.partitions),
         _ => None,
     });
-    // The client requests the earliest and the latest offset first: the last response for a partition is the one for the time.
+    // The client requests the earliest and latest offsets first, so the last response for a partition is the one for the timestamp.
     let last: BTreeMap<_, _> = listed.flatten().map(|listed| (listed.partition.partition, listed.offset)).collect();
     Ok(last.into_iter().filter_map(|(partition, offset)| Some((partition, offset?))).collect())
 }
 
-/// Describes a group. Returns also its coordinator.
+/// Returns a consumer group's coordinator and its description.
 pub(super) fn group(live: &mut Live, group: &str) -> Result<(Option<BrokerId>, DescribedGroup), CommandError> {
     check_group_id(group)?;
     let responses = request(live, &format!("describe-group {group}"), group, ErrorCode::InvalidGroupId)?;
@@ -126,7 +128,7 @@ pub(super) fn group(live: &mut Live, group: &str) -> Result<(Option<BrokerId>, D
     Ok((coordinator, described))
 }
 
-/// The transactional ids of the cluster, in order.
+/// Returns all transactional IDs in the cluster, in sorted order.
 pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandError> {
     let responses = request(live, "list-transactions", "the transactions", ErrorCode::InvalidRequest)?;
     // Every broker lists the transactions that it coordinates.
@@ -138,7 +140,7 @@ pub(super) fn transactional_ids(live: &mut Live) -> Result<Vec<String>, CommandE
     Ok(ids.into_iter().collect())
 }
 
-/// The state of a transactional id. Returns also its coordinator.
+/// Returns the coordinator and the transaction state for a transactional ID.
 pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>, TransactionFacts), CommandError> {
     check_transactional_id(id)?;
     let responses = request(live, &format!("describe-transaction {id}"), id, ErrorCode::InvalidRequest);
@@ -162,13 +164,13 @@ pub(super) fn transaction(live: &mut Live, id: &str) -> Result<(Option<BrokerId>
     described.map(|facts| (coordinator, facts)).ok_or_else(wrong)
 }
 
-/// Fences the producer with a transactional id, and aborts its transaction.
+/// Fences the producer that has a transactional ID, and aborts its transaction.
 pub(super) fn terminate_transaction(live: &mut Live, id: &str) -> Result<(), CommandError> {
     check_transactional_id(id)?;
     request(live, &format!("terminate-transaction {id}"), id, ErrorCode::InvalidRequest).map(drop)
 }
 
-/// The producers that a replica of a partition knows; without a broker its leader.
+/// Returns the producer state of a partition's replica on `broker`, or of the leader if `broker` is `None`.
 pub(super) fn producers(
     live: &mut Live,
     partition: &str,
@@ -184,7 +186,7 @@ pub(super) fn producers(
     Ok(described.unwrap_or_default())
 }
 
-/// Aborts an open transaction in one partition, without its coordinator.
+/// Aborts an open transaction in one partition, bypassing the transaction coordinator.
 pub(super) fn abort_transaction(
     live: &mut Live,
     partition: &str,
@@ -196,15 +198,15 @@ pub(super) fn abort_transaction(
     request(live, &command, partition, ErrorCode::InvalidTopicException).map(drop)
 }
 
-/// A committed offset of a group.
+/// An offset that a consumer group has committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct CommittedOffset {
     pub(super) offset: Offset,
-    /// The leader epoch of the last record before it, if the group has read one.
+    /// The leader epoch of the last record before the offset, if the group has consumed such a record.
     pub(super) leader_epoch: Option<LeaderEpoch>,
 }
 
-/// Finds the committed offsets of a group, by topic and partition.
+/// Returns a consumer group's committed offsets, keyed by topic and partition.
 pub(super) fn committed(live: &mut Live, group: &str) -> Result<BTreeMap<(String, PartitionIndex), CommittedOffset>, CommandError> {
     let responses = request(live, &format!("group-offsets {group}"), group, ErrorCode::InvalidGroupId)?;
     let fetched = responses.into_iter().rev().find_map(|response| match response {
@@ -229,28 +231,30 @@ pub(super) fn configs(live: &mut Live, resource: &ConfigOwner) -> Result<Vec<Des
     Ok(described.unwrap_or_default())
 }
 
-/// Source: Kafka's `Topic.validate`.
+/// Validates a topic name by the rules of Kafka's `Topic.validate`.
 pub(super) fn check_topic_name(topic: &str) -> Result<(), CommandError> {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
     if !topic.is_empty() && topic != "." && topic != ".." && topic.len() <= 249 && topic.chars().all(is_legal) {
         return Ok(());
     }
-    let rule = "a name has 1 to 249 of the characters a-z, A-Z, 0-9, `.`, `_` and `-`";
+    let rule = "use 1 to 249 characters from a-z, A-Z, 0-9, `.`, `_` and `-`";
     Err(CommandError::new(ErrorCode::InvalidTopicException, format!("`{topic}` is not a valid topic name: {rule}")))
 }
 
-/// Kafka differs: it accepts any text that is not empty. Here a transactional id is one word of an admin command.
+/// Kafka differs: Kafka accepts any non-empty transactional ID. The shell rejects whitespace, because the ID must be a single word
+/// in an admin command.
 pub(super) fn check_transactional_id(id: &str) -> Result<(), CommandError> {
     if !id.is_empty() && !id.contains(char::is_whitespace) {
         return Ok(());
     }
-    Err(CommandError::invalid(format!("`{id}` is not a valid transactional id: it has to be one word")))
+    Err(CommandError::invalid(format!("invalid transactional ID `{id}`: the ID must be non-empty and contain no whitespace")))
 }
 
-/// Kafka differs: it accepts any text that is not empty. Here a group id is one word of an admin command.
+/// Kafka differs: Kafka accepts any non-empty group ID. The shell rejects whitespace, because the ID must be a single word in an
+/// admin command.
 pub(super) fn check_group_id(group: &str) -> Result<(), CommandError> {
     if !group.is_empty() && !group.contains(char::is_whitespace) {
         return Ok(());
     }
-    Err(CommandError::new(ErrorCode::InvalidGroupId, format!("`{group}` is not a valid group id: it has to be one word")))
+    Err(CommandError::new(ErrorCode::InvalidGroupId, format!("invalid group ID `{group}`: the ID must be non-empty and contain no whitespace")))
 }

@@ -1,4 +1,5 @@
-//! `--property NAME=VALUE` and files of properties: configurations of the clients and formatters of Kafka's console tools.
+//! Parses `--property NAME=VALUE` options and properties files, which configure the clients and formatters of Kafka's console
+//! tools.
 
 use std::fs::File;
 use std::io::Read as _;
@@ -8,16 +9,16 @@ use tribunal::config::{ConfigError, ConsumerConfig, Hint, Lookup, Owner, Produce
 use super::error::CommandError;
 use super::options::Options;
 
-/// The largest file of properties, in bytes.
+/// The maximum size of a properties file, in bytes.
 const FILE_MAX: u64 = 1 << 20;
 
-/// Properties for a formatter or a reader of lines.
+/// The properties for a message formatter or a line reader.
 pub(super) struct Properties {
     given: Vec<(String, String)>,
 }
 
 impl Properties {
-    /// Reads the values of these options. Errors: a value is not of the form NAME=VALUE.
+    /// Collects the properties from the options in `names`. Returns an error if a value is not of the form NAME=VALUE.
     pub(super) fn read(options: &Options, names: &[&str]) -> Result<Self, CommandError> {
         let mut given = Vec::new();
         for pair in names.iter().flat_map(|name| options.all(name)) {
@@ -28,12 +29,12 @@ impl Properties {
         Ok(Self { given })
     }
 
-    /// Adds properties that are used unless the line has others with the same names.
+    /// Adds default properties, which the properties on the command line override.
     pub(super) fn add_defaults(&mut self, defaults: Vec<(String, String)>) {
         self.given.splice(0..0, defaults);
     }
 
-    /// Removes a property. Returns its value, the last one if it is repeated.
+    /// Removes a property and returns its value. If the property is repeated, the last value wins.
     pub(super) fn take(&mut self, name: &str) -> Option<String> {
         let value = self.given.iter().rfind(|(given, _)| given == name).map(|(_, value)| value.clone());
         self.given.retain(|(given, _)| given != name);
@@ -44,14 +45,14 @@ impl Properties {
         self.take(name).unwrap_or_else(|| default.to_owned())
     }
 
-    /// As in Kafka any text but `true` is false.
+    /// Removes a boolean property and returns its value. As in Kafka, any value other than `true` is false.
     pub(super) fn take_bool(&mut self, name: &str, default: bool) -> bool {
         self.take(name).map_or(default, |value| value.trim().eq_ignore_ascii_case("true"))
     }
 
-    /// Adds a note for each property that is left.
+    /// Adds a note for each property that was not used.
     pub(super) fn note_unused(self, options: &mut Options) {
-        options.notes.extend(self.given.into_iter().map(|(name, _)| format!("{name} has no effect here")));
+        options.notes.extend(self.given.into_iter().map(|(name, _)| format!("{name} has no effect in the simulator")));
     }
 }
 
@@ -62,8 +63,8 @@ pub(super) struct ClientConfig {
 }
 
 impl ClientConfig {
-    /// Reads `--command-config FILE` and `--command-property KEY=VALUE`, which has precedence. `old_names` are the deprecated names of
-    /// these two options.
+    /// Reads `--command-config FILE` and `--command-property KEY=VALUE`, with the latter taking precedence. `old_names` contains
+    /// the deprecated names of these two options.
     pub(super) fn read(owner: Owner, options: &mut Options, old_names: [&str; 2]) -> Result<Self, CommandError> {
         let [old_file, old_property] = old_names;
         for (old, new) in [(old_file, "command-config"), (old_property, "command-property")] {
@@ -73,7 +74,7 @@ impl ClientConfig {
             }
         }
         let mut config = Self { owner, pairs: Vec::new() };
-        // In this order, because a later value replaces an earlier one: the line overrides the file.
+        // Apply the file first, so that properties on the command line override it.
         for file in [old_file, "command-config"].into_iter().filter_map(|name| options.get(name)) {
             properties_file(file)?.iter().for_each(|(key, value)| config.set(key, value));
         }
@@ -97,7 +98,8 @@ impl ClientConfig {
         Some(self.pairs.remove(index).1)
     }
 
-    /// Returns the keys that the simulation models, and adds a note for each of the others. Errors: an invalid value.
+    /// Returns the settings that the simulator models, and adds a note for every other setting. Returns an error if a value is
+    /// invalid.
     pub(super) fn checked(self, options: &mut Options) -> Result<Vec<(String, String)>, CommandError> {
         let mut checked = Vec::new();
         for (key, value) in self.pairs {
@@ -111,12 +113,12 @@ impl ClientConfig {
                     if key == "compression.type" && !["none", "gzip", "snappy", "lz4", "zstd"].contains(&value.as_str()) {
                         return Err(invalid(&key, &value, "String must be one of: none, gzip, snappy, lz4, zstd"));
                     }
-                    options.notes.push(format!("{key} has no effect here"));
+                    options.notes.push(format!("{key} has no effect in the simulator"));
                 }
                 // Kafka's clients accept unknown keys too, and only log a warning.
                 Lookup::Unknown(hint) => {
-                    let hint = if let Hint::Nearest(near) = hint { format!(": did you mean {near}?") } else { String::new() };
-                    options.notes.push(format!("Kafka has no {} key {key}, so it is ignored{hint}", self.owner.word()));
+                    let hint = if let Hint::Nearest(near) = hint { format!("; did you mean {near}?") } else { String::new() };
+                    options.notes.push(format!("ignoring unknown {} configuration key {key}{hint}", self.owner.word()));
                 }
             }
         }
@@ -141,14 +143,14 @@ fn invalid(key: &str, value: &str, why: &str) -> CommandError {
     CommandError::invalid(format!("Invalid value {value} for configuration {key}: {why}"))
 }
 
-/// Reads a file of Java properties: `key=value` or `key: value`; `#` and `!` begin a comment.
+/// Reads a Java properties file. Each line is `key=value`, `key: value`, or a comment that starts with `#` or `!`.
 pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, CommandError> {
-    let wrong = |why: &str| CommandError::invalid(format!("the file {name} cannot be read: {why}"));
+    let wrong = |why: &str| CommandError::invalid(format!("cannot read {name}: {why}"));
     let mut text = String::new();
     let read = File::open(name).and_then(|file| file.take(FILE_MAX + 1).read_to_string(&mut text));
     read.map_err(|error| wrong(&error.to_string()))?;
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > FILE_MAX {
-        return Err(wrong("it is larger than 1 MiB"));
+        return Err(wrong("the file is larger than 1 MiB"));
     }
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with(['#', '!']));
     let pair = |line: &str| {
@@ -158,7 +160,7 @@ pub(super) fn properties_file(name: &str) -> Result<Vec<(String, String)>, Comma
     Ok(lines.map(pair).collect())
 }
 
-/// Rejects a line with both names of a renamed option.
+/// Rejects a command that uses both the old name and the new name of an option.
 pub(super) fn reject_both(options: &Options, renamed: &[[&str; 2]]) -> Result<(), CommandError> {
     match renamed.iter().find(|[one, other]| options.has(one) && options.has(other)) {
         Some([one, other]) => Err(CommandError::invalid(format!("Options --{one} and --{other} cannot be specified together."))),

@@ -1,4 +1,4 @@
-//! The simulated cluster that the commands work on, and what the prompt knows about it.
+//! The simulated cluster that commands operate on, together with the shell's state for that cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,31 +16,31 @@ use super::members::StayingConsumer;
 
 pub(super) struct PromptCluster {
     pub(super) live: Live,
-    /// The faults that last until a command ends them.
+    /// The faults that stay active until a command ends them.
     pub(super) faults: Vec<ActiveFault>,
-    /// Topics that exist, as far as the prompt has seen.
+    /// The topics that the shell knows to exist.
     pub(super) topics: Vec<String>,
-    /// Groups that consumers were started in.
+    /// The consumer groups in which the shell has started consumers.
     pub(super) groups: Vec<String>,
-    /// Topics with a producer. It keeps running after its command, as the producer of an application does.
+    /// The topics that have a producer. Like an application's producer, each producer keeps running after its command finishes.
     pub(super) produced: Vec<String>,
-    /// The consumers that stay between commands.
+    /// The background consumers, which keep running between commands.
     pub(super) consumers: Vec<StayingConsumer>,
-    /// Before the current command.
+    /// The ISR of each partition before the current command.
     pub(super) isr: IsrByPartition,
-    /// The producers with a transactional id, by that id.
+    /// The transactional producers, keyed by transactional ID.
     pub(super) transactional: BTreeMap<String, OpenProducer>,
-    /// Set by Ctrl-C while a command runs; ends what `live` waits for.
+    /// Set by Ctrl-C during a command, to interrupt any wait in `live`.
     interrupt: Arc<AtomicBool>,
 }
 
-/// A producer with a transactional id, which runs until the end of the session.
+/// A transactional producer, which runs until the end of the session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct OpenProducer {
     pub(super) topic: String,
     /// Whether `initTransactions` has succeeded.
     pub(super) is_ready: bool,
-    /// Whether a transaction was begun and not ended.
+    /// Whether the producer has an open transaction.
     pub(super) is_open: bool,
 }
 
@@ -74,30 +74,31 @@ impl PromptCluster {
         self.interrupt.swap(false, Ordering::Relaxed)
     }
 
-    /// The names that completion offers: topics, groups and servers.
+    /// Returns the names of topics, groups, servers and consumers for tab completion.
     pub(super) fn names(&self) -> Vec<String> {
         let servers = self.live.servers().map(|(process, _)| process.to_string());
         let consumers = self.consumers.iter().map(|member| member.name.clone());
         self.topics.iter().chain(&self.groups).cloned().chain(servers).chain(consumers).collect()
     }
 
-    /// The session so far as a scenario.
+    /// Converts the session so far into a scenario.
     pub(super) fn scenario(&self) -> Result<Scenario, CommandError> {
         let read = Scenario::read(&self.live.save(), "session");
         read.map_err(|mistake| CommandError::from_mistake(ErrorCode::UnknownServerError, &mistake))
     }
 
-    /// Reports a failed assertion of the simulator, which has ended the simulation. Empty if there is none.
+    /// Returns a message about the simulator assertion that ended the simulation, or an empty string if no assertion has failed.
     pub(super) fn failure(&self) -> String {
         let report = |why: &str| {
             format!(
-                "\nthe simulation has ended: an assertion of the simulator failed ({why}); `save` writes the session for a bug report"
+                "\nthe simulation stopped because an internal assertion failed ({why}); use `save` to write the session to a \
+                 file for a bug report"
             )
         };
         self.live.failed_assertion().map(report).unwrap_or_default()
     }
 
-    /// The processes that ended themselves since the last call, one line each.
+    /// Returns one line for each process that has halted since the last call.
     pub(super) fn take_halts(&mut self) -> String {
         let halts = self.live.take_halts();
         halts
@@ -106,7 +107,7 @@ impl PromptCluster {
             .collect()
     }
 
-    /// The state of every server, and the active faults.
+    /// Formats the state of every server and the active faults.
     pub(super) fn status(&self) -> String {
         let mut text = format!("{}  seed {:#x}\n", self.live.now(), self.live.seed());
         for (process, is_up) in self.live.servers() {
@@ -116,11 +117,11 @@ impl PromptCluster {
                     "paused, and fenced by the controller"
                 }
                 (true, _) if self.live.is_paused(process) => "paused",
-                // The controller may still count the process before this one as unfenced.
+                // The controller may still consider the broker's previous incarnation unfenced.
                 (true, ProcessId::Broker(broker)) if !self.live.is_registered(broker) => "up, not registered",
                 (true, ProcessId::Broker(broker)) if self.live.is_unfenced(broker) => "in service",
                 (true, ProcessId::Broker(_)) => "up, but fenced by the controller",
-                (true, _) if self.live.controller() == Some(process) => "the active controller",
+                (true, _) if self.live.controller() == Some(process) => "active controller",
                 (true, _) => "up",
             };
             text += &format!("{process}  {state}\n");
@@ -133,7 +134,7 @@ impl PromptCluster {
     }
 }
 
-/// Adds a name unless it is there.
+/// Adds a name to the list unless it is already present.
 pub(super) fn remember(names: &mut Vec<String>, name: &str) {
     if !names.iter().any(|known| known == name) {
         names.push(name.to_owned());

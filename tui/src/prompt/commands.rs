@@ -1,4 +1,4 @@
-//! The table of commands, and what uses it: reading a line, and completion. (`help` prints the table.)
+//! The table of shell commands, and the line parser and tab completion that use it. The `help` command prints this table.
 
 use std::path::PathBuf;
 
@@ -14,39 +14,40 @@ use super::{
     transactions, words,
 };
 
-/// A command of the prompt, or a Kafka tool.
+/// A shell command or a Kafka tool.
 pub(super) struct CommandSpec {
-    /// The first word of its lines.
+    /// The command's name, which is the first word on the line.
     pub(super) name: &'static str,
-    /// For `help`. Empty for another name of a command, and for Kafka's tools, which have `--help`.
+    /// The entries for `help`. This list is empty for aliases and for Kafka's tools, which have `--help` instead.
     pub(super) usages: &'static [Usage],
-    /// Words that completion offers after the name, besides options and the names of topics, groups and servers.
+    /// The words that tab completion offers after the command name, in addition to options and the names of topics, groups and
+    /// servers.
     words: &'static [&'static str],
     pub(super) options: AllowedOptions,
     read: Reader,
 }
 
-/// One form of a command.
+/// One usage form of a command, with its description.
 pub(super) struct Usage {
     pub(super) form: &'static str,
     pub(super) effect: &'static str,
 }
 
-/// Changes the cluster, and returns the output.
+/// A function that runs a command against the cluster and returns the output.
 type CommandFn = dyn FnOnce(&mut PromptCluster) -> Result<String, CommandError>;
 
-/// What a valid line does.
+/// The action that a valid line performs.
 pub(super) enum LineAction {
     Run(Box<CommandFn>),
-    /// Sends the lines that follow.
+    /// Sends the following input lines as records.
     SendLines(LineProducer),
-    /// Shows the recorded run.
+    /// Opens the recorded run in the terminal UI.
     Watch,
     Quit,
 }
 
 impl LineAction {
-    /// Returns always `Ok`, so that a reader can end with it.
+    /// Wraps a function as an action. Always returns `Ok`, so that a command parser can return the result directly.
     pub(super) fn run(
         run: impl FnOnce(&mut PromptCluster) -> Result<String, CommandError> + 'static,
     ) -> Result<Self, CommandError> {
@@ -84,7 +85,7 @@ impl CommandSpec {
     }
 }
 
-/// All commands, in the order of `help`.
+/// All commands, in the order that `help` lists them.
 pub(super) static COMMANDS: [CommandSpec; 38] = [
     command(
         "topics",
@@ -92,10 +93,10 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         &[
             usage(
                 "topics create NAME [--partitions N] [--replication-factor N] [--config KEY=VALUE]",
-                "creates a topic; default: 1 partition, 1 replica",
+                "creates a topic (default: 1 partition, replication factor 1)",
             ),
-            usage("topics describe [NAME]", "leaders, replicas and ISR, in Kafka's columns"),
-            usage("topics list", "the names of all topics"),
+            usage("topics describe [NAME]", "shows leaders, replicas and ISR in Kafka's format"),
+            usage("topics list", "lists all topics"),
             usage("topics alter NAME --partitions N", "increases the number of partitions"),
             usage("topics delete NAME", "deletes a topic"),
         ],
@@ -108,11 +109,11 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         &[
             usage(
                 "produce TOPIC [--key KEY] [--partition N] [--header KEY=VALUE] [--acks all] VALUE",
-                "sends a record; creates the topic if it does not exist",
+                "sends a record, creating the topic if it does not exist",
             ),
-            usage("produce TOPIC --key KEY --tombstone", "sends a record without a value"),
-            usage("produce TOPIC --transactional-id ID VALUE", "sends a record in the open transaction of ID, or begins one"),
-            usage("produce TOPIC", "sends the following lines, until an empty one (after <<EOF: until EOF)"),
+            usage("produce TOPIC --key KEY --tombstone", "sends a tombstone (a record with a null value)"),
+            usage("produce TOPIC --transactional-id ID VALUE", "sends a record in the open transaction for ID, or in a new one"),
+            usage("produce TOPIC", "sends each following line, up to an empty line (with <<EOF, up to EOF)"),
         ],
     )
     .options(produce::OPTIONS),
@@ -120,9 +121,9 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         "consume",
         consume::read,
         &[
-            usage("consume TOPIC [--from-beginning] [--group G]", "reads to the end; a group starts at its committed offsets"),
+            usage("consume TOPIC [--from-beginning] [--group G]", "reads to the end of the topic; a group resumes from committed offsets"),
             usage("consume TOPIC --partition N [--offset N] [--max-messages N]", "reads one partition"),
-            usage("consume TOPIC --isolation-level read_committed", "leaves out records of open and aborted transactions"),
+            usage("consume TOPIC --isolation-level read_committed", "skips records from open and aborted transactions"),
         ],
     )
     .options(consume::OPTIONS),
@@ -131,7 +132,7 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         members::read_start,
         &[usage(
             "start consumer [NAME] TOPIC --group G",
-            "starts a consumer that stays and prints what it reads (also: consume … &)",
+            "starts a background consumer that prints records (or: consume … &)",
         )],
     )
     .options(members::OPTIONS)
@@ -140,17 +141,17 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         "stop",
         members::read_stop,
         &[
-            usage("stop c1", "closes such a consumer (`crash c1` kills it)"),
-            usage("stop b1", "shuts a server down in order: first it hands over its leaderships"),
+            usage("stop c1", "stops a background consumer (`crash c1` kills it)"),
+            usage("stop b1", "performs a controlled shutdown, moving leadership to other servers"),
         ],
     ),
     command(
         "groups",
         groups::read,
         &[
-            usage("groups list [--state]", "the names of all groups"),
-            usage("groups describe GROUP [--members] [--state]", "committed offsets and lag; or the members; or the state"),
-            usage("groups delete GROUP", "deletes a group with its offsets"),
+            usage("groups list [--state]", "lists all consumer groups"),
+            usage("groups describe GROUP [--members] [--state]", "shows a group's committed offsets and lag, its members, or its state"),
+            usage("groups delete GROUP", "deletes a group and its committed offsets"),
         ],
     )
     .options(groups::OPTIONS)
@@ -161,13 +162,13 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         &[
             usage(
                 "offsets reset GROUP TOPIC --to-earliest | --to-latest | --to-offset N | --shift-by N",
-                "sets where a group continues (--dry-run only prints it)",
+                "resets a group's committed offsets (--dry-run only prints them)",
             ),
             usage(
                 "offsets reset GROUP TOPIC --to-datetime 2026-01-01T00:00:05 | --by-duration PT1H",
-                "the same, at the first record of that time or later",
+                "resets the offsets to the first record at or after that time",
             ),
-            usage("offsets delete GROUP TOPIC", "deletes the offsets in a topic, or in TOPIC:0,2"),
+            usage("offsets delete GROUP TOPIC", "deletes a group's offsets for a topic, or for partitions (TOPIC:0,2)"),
         ],
     )
     .options(group_offsets::OPTIONS)
@@ -176,9 +177,9 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         "transactions",
         transactions::read,
         &[
-            usage("transactions commit ID", "commits the open transaction of ID (or: abort ID)"),
-            usage("transactions list", "the state of all transactional ids"),
-            usage("transactions describe ID", "partitions, time-out and age of a transaction"),
+            usage("transactions commit ID", "commits ID's open transaction (or: abort ID)"),
+            usage("transactions list", "lists all transactional IDs and their states"),
+            usage("transactions describe ID", "shows a transaction's partitions, timeout and duration"),
         ],
     )
     .words(&["commit", "abort", "list", "describe"]),
@@ -186,9 +187,9 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         "configs",
         configs::read,
         &[
-            usage("configs set (topic NAME | broker b1 | cluster) KEY=VALUE", "sets keys"),
-            usage("configs unset (topic NAME | broker b1 | cluster) KEY", "restores defaults"),
-            usage("configs describe (topic NAME | broker b1 | cluster) [--all]", "the keys that were set, or all"),
+            usage("configs set (topic NAME | broker b1 | cluster) KEY=VALUE", "sets configuration keys"),
+            usage("configs unset (topic NAME | broker b1 | cluster) KEY", "resets configuration keys to their defaults"),
+            usage("configs describe (topic NAME | broker b1 | cluster) [--all]", "shows the overridden keys, or all keys with --all"),
         ],
     )
     .options(configs::OPTIONS)
@@ -196,12 +197,12 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
     command(
         "crash",
         |options| faults::process_fault("crash", options),
-        &[usage("crash b1", "kills a process (also by role: leader(orders-0))")],
+        &[usage("crash b1", "kills a process, or a role such as leader(orders-0)")],
     ),
     command(
         "power-off",
         |options| faults::process_fault("power-off", options),
-        &[usage("power-off b1", "the same, and unsynced data is lost")],
+        &[usage("power-off b1", "kills a process and loses its unsynced data")],
     ),
     command(
         "restart",
@@ -209,43 +210,43 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
         &[usage("restart b1", "starts a process that is down")],
     ),
     command("pause", faults::pause, &[usage("pause b1", "suspends a process")]),
-    command("resume", faults::resume, &[usage("resume b1", "ends a pause")]),
+    command("resume", faults::resume, &[usage("resume b1", "resumes a paused process")]),
     command(
         "cut",
         faults::cut,
-        &[usage("cut b1 b2 [--one-way] [--flap-every 300ms]", "cuts the link between two servers, or sides such as b1,b2")],
+        &[usage("cut b1 b2 [--one-way] [--flap-every 300ms]", "breaks the network link between two servers, or sets such as b1,b2")],
     )
     .options(faults::CUT_OPTIONS),
-    command("loss", faults::loss, &[usage("loss b1 b2 10%", "drops messages from b1 to b2")]),
-    command("delay", faults::delay, &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2, or each by another time")]),
+    command("loss", faults::loss, &[usage("loss b1 b2 10%", "drops a percentage of messages from b1 to b2")]),
+    command("delay", faults::delay, &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2 by a fixed time, or a time in a range")]),
     command(
         "answer",
         faults::answer,
         &[usage(
             "answer Produce=drop[,client=ID]",
-            "drops the next answer; Produce=2s delays it, Produce=NOT_ENOUGH_REPLICAS refuses",
+            "drops the next response; Produce=2s delays it, and Produce=NOT_ENOUGH_REPLICAS returns that error",
         )],
     )
     .words(&["Produce=drop", "Fetch=2s", "OffsetCommit=REBALANCE_IN_PROGRESS", "Heartbeat=drop,times=always", "EndTxn=drop"]),
-    command("heal", faults::heal, &[usage("heal [b1 b2]", "ends lasting faults: all, or between two servers")]).words(&["all"]),
-    command("skew", faults::skew, &[usage("skew b3 +2h", "moves the wall clock of a process")]),
-    command("drift", faults::drift, &[usage("drift b3 20000", "makes the clocks of a process 20,000 ppm fast")]),
-    command("wait", wait, &[usage("wait 1m30s (or step 500ms)", "advances simulated time, which stops between commands")])
+    command("heal", faults::heal, &[usage("heal [b1 b2]", "ends all active faults, or those between two servers")]).words(&["all"]),
+    command("skew", faults::skew, &[usage("skew b3 +2h", "shifts a process's wall clock")]),
+    command("drift", faults::drift, &[usage("drift b3 20000", "makes a process's clocks run 20,000 ppm fast")]),
+    command("wait", wait, &[usage("wait 1m30s (or step 500ms)", "advances simulated time, which is paused between commands")])
         .words(&["100ms", "500ms", "5s"]),
     command("step", wait, &[]),
     command(
         "status",
         |options| alone("status", options, LineAction::run(|cluster| Ok(cluster.status()))),
-        &[usage("status", "the state of every server, and the lasting faults")],
+        &[usage("status", "shows each server's state and the active faults")],
     ),
     command(
         "watch",
         |options| alone("watch", options, Ok(LineAction::Watch)),
-        &[usage("watch", "shows the session so far on the screen")],
+        &[usage("watch", "opens the session so far in the terminal UI")],
     ),
-    command("save", read_save, &[usage("save FILE", "writes a scenario: tribunal run FILE, watch FILE")]),
-    command("help", read_help, &[usage("help [COMMAND]", "this list, or one command")]),
-    command("quit", quit, &[usage("quit", "ends the session, as Ctrl-D does")]),
+    command("save", read_save, &[usage("save FILE", "saves the session for tribunal run or tribunal watch")]),
+    command("help", read_help, &[usage("help [COMMAND]", "shows this list, or the help for one command")]),
+    command("quit", quit, &[usage("quit", "ends the session (same as Ctrl-D)")]),
     command("exit", quit, &[]),
     tool("kafka-topics.sh", topics::read_tool, topics::TOOL_OPTIONS),
     tool("kafka-console-producer.sh", produce::read_tool, produce::TOOL_OPTIONS),
@@ -265,7 +266,7 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
     ]),
 ];
 
-/// Rejects words after a command without arguments.
+/// Rejects arguments for a command that takes none.
 fn alone(name: &str, options: &Options, action: Result<LineAction, CommandError>) -> Result<LineAction, CommandError> {
     if options.words.is_empty() { action } else { Err(usage_error(name)) }
 }
@@ -294,42 +295,42 @@ fn read_help(options: &mut Options) -> Result<LineAction, CommandError> {
     LineAction::run(|_| Ok(text))
 }
 
-/// The forms of a command, for a line that has none of them.
+/// Returns an error that lists the valid forms of a command.
 pub(super) fn usage_error(name: &str) -> CommandError {
     let usages = COMMANDS.iter().filter(|command| command.name == name).flat_map(|command| command.usages);
     CommandError::invalid(format!("usage: {}", usages.map(|usage| usage.form).collect::<Vec<_>>().join(", or ")))
 }
 
-/// A valid line.
+/// A successfully parsed line.
 pub(super) struct ReadLine {
     pub(super) action: LineAction,
-    /// For the user: what has no effect here.
+    /// Notes for the user about options that have no effect in the simulator.
     pub(super) notes: Vec<String>,
 }
 
-/// Reads a line. `None`: it is empty, or a comment.
+/// Parses a line. Returns `None` if the line is empty or a comment.
 pub(super) fn read(line: &str) -> Result<Option<ReadLine>, CommandError> {
     if let Some((tool, rest)) = find_tool(line) {
         return read_tool(tool, &words::split(rest)?).map(Some);
     }
     let words = words::split(line)?;
-    // Guides show a shell prompt before their commands.
+    // Commands that are copied from tutorials often start with a shell prompt.
     let words = words.strip_prefix(&["$".to_owned()]).or_else(|| words.strip_prefix(&[">".to_owned()])).unwrap_or(&words);
     let Some((name, rest)) = words.split_first() else { return Ok(None) };
     if is_server_setup(words) {
-        let text = "not needed: three brokers are running in this process (`status` lists them)";
+        let text = "not needed: three brokers are already running in this process (`status` lists them)";
         return Ok(Some(ReadLine { action: LineAction::run(move |_| Ok(text.to_owned()))?, notes: Vec::new() }));
     }
     let Some(command) = COMMANDS.iter().find(|command| command.name == name) else {
         if is_missing_tool(line) {
             let tools: Vec<_> = COMMANDS.iter().filter(|command| command.is_tool()).map(|tool| tool.name).collect();
-            return Err(CommandError::invalid(format!("`{name}` is not available here; there are {}", tools.join(", "))));
+            return Err(CommandError::invalid(format!("`{name}` is not supported; the available tools are {}", tools.join(", "))));
         }
         let hint = match nearest(name, COMMANDS.iter().map(|command| command.name)) {
             Some(near) => format!("did you mean `{near}`?"),
-            None => "`help` lists all commands".to_owned(),
+            None => "run `help` to list all commands".to_owned(),
         };
-        return Err(CommandError::invalid(format!("there is no command `{name}`: {hint}")));
+        return Err(CommandError::invalid(format!("unknown command `{name}`; {hint}")));
     };
     let mut options = Options::read(rest, &command.options)?;
     check_background(command, &options)?;
@@ -337,35 +338,35 @@ pub(super) fn read(line: &str) -> Result<Option<ReadLine>, CommandError> {
     Ok(Some(ReadLine { action, notes: options.notes }))
 }
 
-/// Only a consumer has something to do while other commands run.
+/// Rejects `&` for any command other than a consumer, because only consumers can run in the background.
 fn check_background(command: &CommandSpec, options: &Options) -> Result<(), CommandError> {
     let can_stay = ["consume", "kafka-console-consumer.sh"].contains(&command.name);
     if options.in_background && !can_stay {
-        return Err(CommandError::invalid(format!("`{}` ends by itself: only a consumer can stay with &", command.name)));
+        return Err(CommandError::invalid(format!("`{}` cannot run in the background; only consumers accept &", command.name)));
     }
     Ok(())
 }
 
-/// Whether a line of Kafka's quickstart gets, formats or starts a server, in any of its forms.
+/// Returns whether a line is one of the steps in Kafka's quickstart that download Kafka, format its storage or start a server.
 fn is_server_setup(words: &[String]) -> bool {
     let Some(first) = words.first() else { return false };
     let program = split_call(first).0;
     let names_kafka = || words.iter().skip(1).any(|word| word.contains("kafka"));
-    // `KAFKA_CLUSTER_ID="$(bin/kafka-storage.sh random-uuid)"`
+    // For example: `KAFKA_CLUSTER_ID="$(bin/kafka-storage.sh random-uuid)"`
     first.starts_with("KAFKA_CLUSTER_ID=")
         || ["kafka-storage", "kafka-server-start", "zookeeper-server-start"].contains(&program)
         || (["tar", "cd", "docker"].contains(&program) && names_kafka())
 }
 
-/// Finds the Kafka tool that a line calls, by any path and with any extension. Returns also the rest of the line. The call is not
-/// split into words, because a backslash in a Windows path is not an escape.
+/// Returns the Kafka tool that a line invokes, and the rest of the line. The tool can have any path and extension. The path is not
+/// parsed as a shell word, because a backslash in a Windows path is not an escape character.
 pub(super) fn find_tool(line: &str) -> Option<(&'static CommandSpec, &str)> {
     let (name, rest) = split_call(line);
     let tool = COMMANDS.iter().find(|command| command.is_tool() && command.name.trim_end_matches(".sh") == name)?;
     Some((tool, rest))
 }
 
-/// Splits a line into the name of the program that it calls, without path and extension, and the rest.
+/// Splits a line into the program name, without its path and extension, and the rest of the line.
 fn split_call(line: &str) -> (&str, &str) {
     let line = line.trim_start();
     let line = line.strip_prefix(['$', '>']).filter(|rest| rest.starts_with(char::is_whitespace)).unwrap_or(line).trim_start();
@@ -383,14 +384,14 @@ const MISSING_TOOLS: &str = "connect-distributed connect-mirror-maker connect-pl
     kafka-share-groups kafka-storage kafka-streams-application-reset kafka-streams-groups \
     kafka-verifiable-consumer kafka-verifiable-producer kafka-verifiable-share-consumer";
 
-/// Whether a line calls a tool of Kafka that does not exist here.
+/// Returns whether a line invokes a Kafka tool that the shell does not implement.
 fn is_missing_tool(line: &str) -> bool {
     let (name, _) = split_call(line);
     MISSING_TOOLS.split_whitespace().any(|tool| tool == name)
 }
 
 fn read_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ReadLine, CommandError> {
-    // Before the options are read, so that `--help` also answers a line with a wrong one.
+    // Check for `--help` before parsing the options, so that it also works on a line with an invalid option.
     let information = if words.iter().any(|word| word == "--help") {
         Some(help::tool(tool))
     } else {
@@ -401,22 +402,22 @@ fn read_tool(tool: &'static CommandSpec, words: &[String]) -> Result<ReadLine, C
     }
     let mut options = Options::read(words, &tool.options)?;
     check_background(tool, &options)?;
-    // A tool with words is called with one of them as its command, and reads it itself.
+    // A tool that has subcommands parses its own positional argument.
     if let Some(word) = options.words.first().filter(|_| tool.words.is_empty()) {
-        return Err(CommandError::invalid(format!("`{word}` belongs to no option of {}", tool.name)));
+        return Err(CommandError::invalid(format!("unexpected argument `{word}` for {}", tool.name)));
     }
-    // The console tools use this file for their clients. For the others it has only the connection to a cluster.
+    // The console tools use this file to configure their clients. The other tools use it only for connection settings.
     if !tool.name.starts_with("kafka-console-")
         && let Some(file) = options.get("command-config")
     {
         properties_file(file)?;
-        options.notes.push("--command-config has no effect here: the cluster is in this process".to_owned());
+        options.notes.push("--command-config has no effect because the cluster runs in this process".to_owned());
     }
     let action = (tool.read)(&mut options)?;
     Ok(ReadLine { action, notes: options.notes })
 }
 
-/// Finds the one action of a tool's line, such as `--create`.
+/// Returns the action option on a tool's command line, such as `--create`. Exactly one action must be present.
 pub(super) fn tool_action(options: &Options, actions: &[&'static str]) -> Result<&'static str, CommandError> {
     let mut given = actions.iter().copied().filter(|action| options.has(action));
     match (given.next(), given.next()) {
@@ -428,13 +429,14 @@ pub(super) fn tool_action(options: &Options, actions: &[&'static str]) -> Result
     }
 }
 
-/// Rejects options that are not valid with the action of a tool. `rules`: options, each with its actions.
+/// Rejects options that are not valid with a tool's action. `rules` pairs each option with the actions that accept it.
 pub(super) fn reject_misplaced(options: &Options, action: &str, rules: &[(&str, &[&str])]) -> Result<(), CommandError> {
     let misplaced = rules.iter().filter(|(_, actions)| !actions.contains(&action)).map(|(option, _)| *option);
     options.reject_with(action, &misplaced.collect::<Vec<_>>())
 }
 
-/// Notes the options in `names` (separated by spaces), which the action does not use. Kafka's tool ignores them silently.
+/// Adds a note for each option in the space-separated list `names` that was given but that the action does not use. Kafka's tool
+/// ignores these options silently.
 pub(super) fn note_unused(options: &mut Options, action: &str, names: &str) {
     for name in names.split_whitespace().filter(|name| options.has(name)).collect::<Vec<_>>() {
         options.notes.push(format!("--{name} has no effect with --{action}"));
@@ -444,21 +446,21 @@ pub(super) fn note_unused(options: &mut Options, action: &str, names: &str) {
 /// Completes the last word of a line.
 #[derive(Clone, Debug, Default)]
 pub struct Completer {
-    /// Topics, groups and servers.
+    /// The names of topics, groups and servers.
     pub(super) names: Vec<String>,
-    /// With several clusters: the name of each, and what completes its lines.
+    /// The name and completer of each cluster, if the session has several clusters.
     pub(super) clusters: Vec<(String, Completer)>,
 }
 
 impl Completer {
-    /// For lines such as `crash west/b1` and `west topics list`.
+    /// Creates a completer for several clusters, which handles lines such as `crash west/b1` and `west topics list`.
     pub fn of_clusters(clusters: impl Iterator<Item = (String, Self)>) -> Self {
         let clusters: Vec<(String, Self)> = clusters.collect();
         let within = clusters.iter().flat_map(|(cluster, own)| own.names.iter().map(move |name| format!("{cluster}/{name}")));
         Self { names: clusters.iter().map(|(cluster, _)| cluster.clone()).chain(within).collect(), clusters }
     }
 
-    /// Returns where the last word starts, in bytes, and its completions.
+    /// Returns the byte offset at which the last word starts, and that word's completions.
     #[must_use]
     pub fn complete(&self, line: &str) -> (usize, Vec<String>) {
         for (cluster, own) in &self.clusters {

@@ -14,17 +14,17 @@ use super::error::CommandError;
 use super::faults::server_names;
 use super::options::{AllowedOptions, Options, one_pair, pairs, split_list};
 
-/// What a configuration belongs to.
+/// The resource that a configuration belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ConfigOwner {
     Topic(String),
-    /// `1` or `b1`.
+    /// A broker, written as `1` or `b1`.
     Broker(String),
-    /// The defaults of all brokers.
+    /// The cluster-wide defaults for all brokers.
     Cluster,
 }
 
-/// As an admin command has it.
+/// Formats the resource in admin command syntax.
 impl fmt::Display for ConfigOwner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -36,7 +36,7 @@ impl fmt::Display for ConfigOwner {
 }
 
 impl ConfigOwner {
-    /// What an error names.
+    /// Returns the name to use for this resource in error messages.
     pub(super) fn subject(&self) -> String {
         if let Self::Topic(topic) = self { topic.clone() } else { self.to_string() }
     }
@@ -45,7 +45,7 @@ impl ConfigOwner {
         if let Self::Topic(_) = self { Owner::Topic } else { Owner::Broker }
     }
 
-    /// Where the keys come from that were set for this resource itself.
+    /// Returns the source that Kafka reports for keys that were set directly on this resource.
     fn own_source(&self) -> ConfigSource {
         match self {
             Self::Topic(_) => ConfigSource::Topic,
@@ -97,10 +97,10 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// Entity types of Kafka that the simulated cluster does not have.
+/// The Kafka entity types that the simulated cluster does not support.
 const OTHER_TYPES: [&str; 6] = ["clients", "users", "ips", "client-metrics", "groups", "broker-loggers"];
 
-/// The entities of a line.
+/// The entities that a command selects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Entities {
     One(ConfigOwner),
@@ -140,7 +140,7 @@ impl Entities {
         let kind = options.get("entity-type");
         if let Some(kind) = kind.filter(|kind| !["topics", "brokers"].contains(kind)) {
             let wrong = if OTHER_TYPES.contains(&kind) {
-                format!("{kind} have no configurations here: the entity type is topics or brokers")
+                format!("the simulator does not support the entity type {kind}; use topics or brokers")
             } else {
                 format!("Invalid entity type {kind}, the entity type must be one of topics, brokers, {}", OTHER_TYPES.join(", "))
             };
@@ -180,14 +180,14 @@ impl Entities {
     }
 }
 
-/// Sets and deletes keys. As in Kafka an invalid key changes nothing.
+/// Sets and deletes configuration keys. As in Kafka, nothing changes if any key is invalid.
 fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], deleted: &[String]) -> Result<String, CommandError> {
     if set.is_empty() && deleted.is_empty() {
-        return Err(CommandError::invalid("there is no key to set or to delete"));
+        return Err(CommandError::invalid("specify at least one key to set or delete"));
     }
     resource.check_name()?;
     if set.iter().any(|(key, _)| deleted.contains(key)) {
-        return Err(CommandError::invalid("Error due to duplicate config keys: one is to be set and to be deleted"));
+        return Err(CommandError::invalid("Error due to duplicate config keys: the same key cannot be both set and deleted"));
     }
     if let ConfigOwner::Topic(_) = resource {
         check_topic(set)?;
@@ -195,7 +195,8 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
         check_whitespace(set)?;
         check_dynamic(set.iter().map(|(key, _)| key).chain(deleted))?;
     }
-    // Before the first request: Kafka sets and deletes keys with one request (KIP-339), but here there are two.
+    // Validate the deletions before sending anything. Kafka sets and deletes keys in a single request (KIP-339), but the shell
+    // sends two requests.
     check_deleted(resource, deleted)?;
     if !set.is_empty() {
         let pairs: String = set.iter().map(|(key, value)| format!(" {key}={value}")).collect();
@@ -214,13 +215,13 @@ fn alter(live: &mut Live, resource: &ConfigOwner, set: &[(String, String)], dele
     Ok(format!("{}Completed updating {updated}.", notes_without_effect(resource.owner(), set)))
 }
 
-/// Notes the keys that are not modelled. (The cluster stores them, and describes them as they were set.)
+/// Returns a note for each key that the simulator does not model. The cluster still stores these keys and reports their values.
 pub(super) fn notes_without_effect(owner: Owner, set: &[(String, String)]) -> String {
     let keys = set.iter().map(|(key, _)| key).filter(|key| owner.lookup(key) == Lookup::Known);
-    keys.map(|key| format!("note: {key} has no effect here\n")).collect()
+    keys.map(|key| format!("note: {key} has no effect in the simulator\n")).collect()
 }
 
-/// Rejects broker keys that Kafka reads only at startup. The controller checks those that are modelled.
+/// Rejects broker keys that Kafka reads only at startup. Keys that the simulator models are validated by the controller instead.
 fn check_dynamic<'k>(keys: impl Iterator<Item = &'k String>) -> Result<(), CommandError> {
     let is_static =
         |key: &&String| matches!(Owner::Broker.lookup(key), Lookup::Known | Lookup::TopicDefault(_)) && !is_dynamic_broker_key(key);
@@ -236,19 +237,19 @@ fn describe_all(live: &mut Live, entities: &Entities, all: bool) -> Result<Strin
         Entities::One(resource) => vec![resource.clone()],
         Entities::AllTopics => admin::topics(live)?.into_iter().map(|topic| ConfigOwner::Topic(topic.name)).collect(),
         Entities::AllBrokers => {
-            // Without the fenced ones: a request to such a broker would wait for it.
+            // Skip fenced brokers, because a request to a fenced broker would block until that broker returns.
             let brokers = live.servers().filter_map(|(process, _)| match process {
                 ProcessId::Broker(broker) if live.is_unfenced(broker) => Some(ConfigOwner::Broker(broker.0.to_string())),
                 _ => None,
             });
-            // Kafka's tool ends with the defaults of all brokers.
+            // Kafka's tool prints the cluster-wide broker defaults last.
             brokers.chain([ConfigOwner::Cluster]).collect()
         }
     };
     resources.iter().map(|resource| describe(live, resource, all)).collect()
 }
 
-/// Prints the keys that were set for a resource, or `all`.
+/// Formats the keys that were set on a resource, or every key if `all` is true.
 fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String, CommandError> {
     resource.check_name()?;
     let mut configs = admin::configs(live, resource).map_err(|error| missing_broker(error, resource, "describeConfigs"))?;
@@ -259,7 +260,8 @@ fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String
         _ => format!("{kind} configs for {resource} are:\n"),
     };
     for DescribedConfig { key, value, source } in configs.iter().filter(|config| all || config.source == resource.own_source()) {
-        // Kafka's default selector is the leader without a class. `LeaderSelector` is only the name for it in scenarios.
+        // By default, Kafka has no selector class and reads from the leader. `LeaderSelector` is only the name that scenarios use
+        // for this default.
         let is_null = value.is_empty() || (key == "replica.selector.class" && value == "LeaderSelector");
         if is_null && *source == ConfigSource::Default {
             text += &format!("  {key}=null sensitive=false synonyms={{}}\n");
@@ -269,12 +271,12 @@ fn describe(live: &mut Live, resource: &ConfigOwner, all: bool) -> Result<String
     }
     if all && *resource != ConfigOwner::Cluster {
         let hidden = resource.owner().known().iter().filter(|known| configs.iter().all(|config| config.key != **known)).count();
-        text += &format!("note: {hidden} more keys of Kafka have no effect here and are left out\n");
+        text += &format!("note: {hidden} other Kafka keys are not shown because they have no effect in the simulator\n");
     }
     Ok(text)
 }
 
-/// Rejects what a topic cannot have: a value with whitespace, and tiered storage.
+/// Rejects topic configurations that are not supported: values that contain whitespace, and tiered storage.
 pub(super) fn check_topic(set: &[(String, String)]) -> Result<(), CommandError> {
     check_whitespace(set)?;
     if set.iter().any(|(key, value)| key == "remote.storage.enable" && value.eq_ignore_ascii_case("true")) {
@@ -286,7 +288,7 @@ pub(super) fn check_topic(set: &[(String, String)]) -> Result<(), CommandError> 
 
 fn check_whitespace(set: &[(String, String)]) -> Result<(), CommandError> {
     match set.iter().find(|(key, value)| key.contains(char::is_whitespace) || value.contains(char::is_whitespace)) {
-        Some((key, value)) => Err(CommandError::invalid(format!("`{key}={value}` contains whitespace, which no key accepts here"))),
+        Some((key, value)) => Err(CommandError::invalid(format!("`{key}={value}` contains whitespace, which the simulator does not accept in keys or values"))),
         None => Ok(()),
     }
 }
@@ -297,7 +299,7 @@ fn check_deleted(resource: &ConfigOwner, deleted: &[String]) -> Result<(), Comma
     for key in deleted {
         match owner.lookup(key) {
             Lookup::Unknown(_) => {
-                let wrong = format!("Kafka has no {} key `{key}`", owner.word());
+                let wrong = format!("unknown {} configuration key `{key}`", owner.word());
                 return Err(CommandError::new(ErrorCode::InvalidConfig, wrong));
             }
             Lookup::Modelled(_) if owner == Owner::Broker => return Err(read_at_startup(key)),
@@ -308,13 +310,14 @@ fn check_deleted(resource: &ConfigOwner, deleted: &[String]) -> Result<(), Comma
 }
 
 fn read_at_startup(key: &str) -> CommandError {
-    let here = if is_dynamic_broker_key(key) { " here (in Kafka it can)" } else { "" };
-    CommandError::invalid(format!("`{key}` is read when a broker starts: it cannot change while one runs{here}"))
+    let here = if is_dynamic_broker_key(key) { " in the simulator (Kafka allows this change)" } else { "" };
+    CommandError::invalid(format!("`{key}` is read at startup and cannot be changed on a running broker{here}"))
 }
 
-/// A broker that is not alive: Kafka's tool waits for it until the request times out.
+/// Converts a timeout for an unavailable broker into Kafka's error message. Kafka's tool waits for such a broker until the request
+/// times out.
 fn missing_broker(error: CommandError, resource: &ConfigOwner, call: &str) -> CommandError {
-    // A request about one broker goes to that broker, not to any that is up.
+    // A request for one broker's configuration must go to that broker, not to any live broker.
     if error.is(ErrorCode::RequestTimedOut) && matches!(resource, ConfigOwner::Broker(_)) {
         let wrong = format!("Timed out waiting for a node assignment. Call: {call} ({resource} does not exist, or is down)");
         return CommandError::new(ErrorCode::RequestTimedOut, wrong);
@@ -322,7 +325,7 @@ fn missing_broker(error: CommandError, resource: &ConfigOwner, call: &str) -> Co
     error
 }
 
-/// Replaces the message of an error by the reason for the first invalid key, if that can be found from the key and its value.
+/// Replaces an error's message with the reason why the first invalid key was rejected, if the key and its value reveal the reason.
 fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String)]) -> CommandError {
     let error = missing_broker(error, resource, "incrementalAlterConfigs");
     let owner = resource.owner();
@@ -333,8 +336,8 @@ fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String
     if !error.is(ErrorCode::InvalidConfig) {
         return error;
     }
-    // The controller decides by this value who is an eligible leader replica (KIP-966), so it must not depend on the broker that
-    // leads.
+    // The controller uses `min.insync.replicas` to determine the eligible leader replicas (KIP-966), so the value must not depend
+    // on which broker is the leader.
     if matches!(resource, ConfigOwner::Broker(_)) && set.iter().any(|(key, _)| key == "min.insync.replicas") {
         let wrong = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
         return CommandError::new(ErrorCode::InvalidConfig, wrong);
@@ -343,9 +346,9 @@ fn explained(error: CommandError, resource: &ConfigOwner, set: &[(String, String
     wrong.map_or(error, |wrong| CommandError::new(ErrorCode::InvalidConfig, wrong))
 }
 
-/// Explains why a value is invalid. `None`: it is valid, or the key is unknown.
+/// Explains why a value is invalid. Returns `None` if the value is valid or the key is unknown.
 fn invalid_value(owner: Owner, key: &str, value: &str) -> Option<String> {
-    // A broker's default for a topic key (`log.retention.ms`) has the rules of that key.
+    // A broker-level default for a topic key, such as `log.retention.ms`, follows the validation rules of the topic key.
     if let (Owner::Broker, Lookup::TopicDefault(synonym)) = (owner, owner.lookup(key)) {
         return invalid_value(Owner::Topic, synonym.topic, value);
     }
@@ -357,11 +360,11 @@ fn invalid_value(owner: Owner, key: &str, value: &str) -> Option<String> {
     match set {
         Err(error @ ConfigError::BadValue { .. }) => Some(error.to_string()),
         Err(ConfigError::UnknownKey(_)) => None,
-        Ok(()) => owner.check_range(key, value).err().map(|why| format!("`{key}` cannot be `{value}`: {why}")),
+        Ok(()) => owner.check_range(key, value).err().map(|why| format!("invalid value `{value}` for `{key}`: {why}")),
     }
 }
 
-/// As `kafka-configs.sh --describe` prints it.
+/// Returns the name that `kafka-configs.sh --describe` prints for a configuration source.
 fn source_word(source: ConfigSource) -> &'static str {
     match source {
         ConfigSource::Topic => "DYNAMIC_TOPIC_CONFIG",
@@ -373,12 +376,12 @@ fn source_word(source: ConfigSource) -> &'static str {
     }
 }
 
-/// Whether Kafka can change this key of a running broker.
+/// Returns whether Kafka can change this key on a running broker.
 fn is_dynamic_broker_key(key: &str) -> bool {
     DYNAMIC_BROKER_KEYS.split_whitespace().any(|dynamic| dynamic == key)
 }
 
-/// Source: the keys that `kafka-configs.sh --help` of Kafka 4.3.0 lists for brokers.
+/// The dynamic broker keys, as listed by `kafka-configs.sh --help` in Kafka 4.3.0.
 const DYNAMIC_BROKER_KEYS: &str = "\
     background.threads compression.gzip.level compression.lz4.level compression.type compression.zstd.level config.providers \
     cordoned.log.dirs follower.fetch.last.tiered.offset.enable follower.replication.throttled.rate \

@@ -1,6 +1,7 @@
-//! `consume` and `kafka-console-consumer.sh`: reads a topic to its current end.
+//! `consume` and `kafka-console-consumer.sh`: reads a topic up to its current end.
 //!
-//! Kafka differs: the console consumer waits for more records until it is stopped, and creates a topic that does not exist.
+//! Kafka differs: Kafka's console consumer waits for more records until it is stopped, and it creates the topic if the topic does
+//! not exist.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +21,8 @@ use super::formatter::{Formatter, ReadFrom};
 use super::members;
 use super::options::{AllowedOptions, Options, counted};
 
-/// How long a consumer may take to read to the end. Longer than the session time-outs of a broker and of a group member, so that it
-/// can wait for a new leader, or for the partitions of a failed member.
+/// The time limit for a consumer to reach the end of a topic. This limit exceeds the broker and group member session timeouts, so
+/// that the consumer can wait for a new leader or for a failed member's partitions.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(super) const OPTIONS: AllowedOptions = AllowedOptions {
@@ -30,19 +31,19 @@ pub(super) const OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// What to read, and how to print it.
+/// The records to consume and the format in which to print them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct ConsumeRequest {
     pub(super) topic: String,
     pub(super) group: Option<String>,
     pub(super) from_beginning: bool,
     pub(super) partition: Option<u32>,
-    /// Where to start in `partition`: a number, `earliest` or `latest`.
+    /// The starting position in `partition`: an offset, `earliest` or `latest`.
     pub(super) offset: Option<String>,
     pub(super) max_messages: Option<usize>,
-    /// How long to wait for more records at the end of the topic.
+    /// The time to wait for more records after reaching the end of the topic.
     pub(super) idle_timeout: Option<Duration>,
-    /// Keys and values for the consumer.
+    /// The consumer's configuration.
     pub(super) config: Vec<(String, String)>,
     pub(super) formatter: Formatter,
 }
@@ -75,7 +76,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// Options with an old and a new name, of which only one may be given.
+/// The renamed options. A command can use either the old name or the new name, but not both.
 const RENAMED: [[&str; 2]; 3] =
     [["property", "formatter-property"], ["consumer-property", "command-property"], ["consumer.config", "command-config"]];
 
@@ -84,7 +85,7 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
     run(options, request)
 }
 
-/// With `&` at the end of its line the consumer stays.
+/// Returns the action that runs the consumer, in the background if the line ends with `&`.
 fn run(options: &Options, request: ConsumeRequest) -> Result<LineAction, CommandError> {
     if options.in_background {
         return LineAction::run(move |cluster| members::start(cluster, None, &request));
@@ -120,12 +121,12 @@ fn tool_request(options: &mut Options) -> Result<ConsumeRequest, CommandError> {
         Some(other) => config.set("auto.offset.reset", other),
     }
     let partition = options.number("partition")?;
-    // -1 means no limit. Kafka's tool reads nothing with any other negative number.
+    // -1 means no limit. With any other negative number, Kafka's tool reads no records.
     let max_messages = options.number::<i64>("max-messages")?.filter(|max| *max != -1);
     Ok(ConsumeRequest {
         topic: options.required("topic")?.to_owned(),
         group,
-        // With --partition Kafka's tool starts at the end and ignores auto.offset.reset.
+        // With `--partition`, Kafka's tool starts at the end of the log and ignores `auto.offset.reset`.
         from_beginning: from_beginning || (partition.is_none() && reset.as_deref() == Some("earliest")),
         partition,
         offset: options.get("offset").map(str::to_owned),
@@ -143,7 +144,7 @@ fn check_combination(options: &Options) -> Result<(), CommandError> {
     let wrong = if both("from-beginning", "offset") {
         "Options from-beginning and offset cannot be specified together."
     } else if !["key-deserializer", "value-deserializer"].iter().filter_map(|name| options.get(name)).all(is_text) {
-        "keys and values are printed as text here: only StringDeserializer is supported"
+        "only StringDeserializer is supported, because the simulator prints keys and values as text"
     } else if both("group", "partition") {
         "Options group and partition cannot be specified together."
     } else if options.has("offset") && !options.has("partition") {
@@ -154,7 +155,7 @@ fn check_combination(options: &Options) -> Result<(), CommandError> {
     Err(CommandError::invalid(wrong))
 }
 
-/// Runs a consumer until it has read to the end that the topic has now, or `max_messages` records.
+/// Runs a consumer until it reaches the topic's current end offsets or has read `max_messages` records.
 fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<String, CommandError> {
     let topic = &request.topic;
     if let Some(group) = &request.group {
@@ -162,7 +163,7 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
         admin::check_group_id(group)?;
     }
     let live = &mut cluster.live;
-    // The end is taken before the consumer starts: a topic that keeps growing would never be read to its end.
+    // Capture the end offsets before the consumer starts. Otherwise, the consumer would never reach the end of a growing topic.
     let mut bounds = admin::bounds(live, topic)?;
     if let Some(selected) = request.partition {
         bounds.partitions.retain(|partition, _| partition.0 == selected);
@@ -185,7 +186,7 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
     });
     is_complete &= progress.error.is_none();
     let mut idle = None;
-    // Kafka's consumer ends only when no record has come for this time, and prints those that come meanwhile.
+    // Kafka's console consumer keeps printing new records and exits only when none has arrived for this timeout.
     while let Some(timeout) = request.idle_timeout.filter(|_| is_complete && idle.is_none() && progress.records.len() < max) {
         let count = progress.records.len();
         let has_more = live.run_for(timeout, |event| {
@@ -206,7 +207,7 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
     if !text.is_empty() && !text.ends_with('\n') {
         text.push('\n');
     }
-    text += &idle.map(|timeout| format!("note: no more records in {timeout} (--timeout-ms)\n")).unwrap_or_default();
+    text += &idle.map(|timeout| format!("note: no more records arrived within {timeout} (--timeout-ms)\n")).unwrap_or_default();
     text += &summary(request, progress.records.len(), &id);
     let has_no_reset = request.config.iter().any(|(key, value)| key == "auto.offset.reset" && value == "none");
     match (is_complete, progress.error) {
@@ -217,7 +218,8 @@ fn consume(cluster: &mut PromptCluster, request: &ConsumeRequest) -> Result<Stri
     }
 }
 
-/// With `read_committed` a partition ends at its last stable offset, where its first open transaction begins.
+/// Lowers each partition's end to its last stable offset, where the first open transaction starts. A `read_committed` consumer
+/// cannot read beyond that offset.
 fn end_at_open_transactions(live: &mut Live, topic: &str, bounds: &mut TopicBounds) -> Result<(), CommandError> {
     for (partition, log) in &mut bounds.partitions {
         let producers = admin::producers(live, &format!("{topic}-{partition}"), None)?;
@@ -226,7 +228,7 @@ fn end_at_open_transactions(live: &mut Live, topic: &str, bounds: &mut TopicBoun
     Ok(())
 }
 
-/// The consumer for a request, as a scenario describes it.
+/// Builds the scenario definition of the consumer for a request.
 pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result<ReaderText, CommandError> {
     if request.from_beginning && request.offset.is_some() {
         return Err(CommandError::invalid("Options from-beginning and offset cannot be specified together."));
@@ -239,7 +241,7 @@ pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result
             let wrong = |_| CommandError::invalid(format!("The provided offset value '{offset}' is incorrect. {valid}"));
             let offset: u64 = offset.parse().map_err(wrong)?;
             if request.partition.is_none() {
-                return Err(CommandError::invalid("--offset is an offset of one partition: --partition is missing"));
+                return Err(CommandError::invalid("--offset requires --partition"));
             }
             format!("{{ offset = {offset} }}")
         }
@@ -247,24 +249,25 @@ pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result
     let has_group = request.group.is_some();
     if has_group && (request.partition.is_some() || request.offset.is_some()) {
         return Err(CommandError::invalid(
-            "a group assigns the partitions itself: --partition and --offset do not go with --group",
+            "--partition and --offset cannot be used with --group, because the group assigns the partitions",
         ));
     }
     let mut config = request.config.clone();
     let reset = config.iter().find(|(key, _)| key == "auto.offset.reset").map(|(_, value)| value.clone());
-    // As Kafka's console consumer does. It applies only to partitions in which the group has no committed offset.
+    // Set `auto.offset.reset` as Kafka's console consumer does. The setting applies only to partitions for which the group has no
+    // committed offset.
     if has_group && reset.is_none() {
         let reset = if request.from_beginning { "earliest" } else { "latest" };
         config.push(("auto.offset.reset".to_owned(), reset.to_owned()));
     }
-    // A group commits what was polled, so a limited consumer must not poll more than it prints. (Kafka's tool seeks back to the first
-    // record that it has not printed.)
+    // A group member commits every record that it has polled, so a consumer with a record limit must not poll more records than it
+    // prints. Kafka's tool instead seeks back to the first record that it has not printed.
     let is_slow = has_group && request.max_messages.is_some();
     if is_slow {
         config.retain(|(key, _)| key != "max.poll.records");
         config.push(("max.poll.records".to_owned(), "1".to_owned()));
     }
-    // Without a group, auto.offset.reset applies only if the line itself has no start.
+    // Without a group, `auto.offset.reset` applies only if the command does not specify a starting position.
     let reset = reset.filter(|_| !has_group && request.partition.is_none() && !request.from_beginning);
     let from = match reset.as_deref() {
         Some("none") => return Err(undefined_offset(&request.topic)),
@@ -275,13 +278,13 @@ pub(super) fn consumer(request: &ConsumeRequest, bounds: &TopicBounds) -> Result
     Ok(ReaderText { group: request.group.clone(), topic: request.topic.clone(), partitions, from, config, is_slow })
 }
 
-/// There is no committed offset, and `auto.offset.reset` is `none`.
+/// Returns the error for a partition that has no committed offset when `auto.offset.reset` is `none`.
 fn undefined_offset(topic: &str) -> CommandError {
     let wrong = format!("Undefined offset with no reset policy for partitions of {topic} (auto.offset.reset=none)");
     CommandError::new(ErrorCode::OffsetOutOfRange, wrong)
 }
 
-/// What a consumer has read so far.
+/// A consumer's positions and the records that it has read so far.
 #[derive(Debug, Default)]
 struct ReadSoFar {
     positions: BTreeMap<PartitionIndex, Offset>,
@@ -313,7 +316,7 @@ impl ReadSoFar {
         self.error.is_some() || self.unfinished(bounds).next().is_none()
     }
 
-    /// The partitions that are not read to their end, with the position and the end.
+    /// Returns the partitions that have not been read to the end, each with the consumer's position and the end offset.
     fn unfinished<'b>(
         &self,
         bounds: &'b TopicBounds,
@@ -325,11 +328,11 @@ impl ReadSoFar {
 
     fn missing(&self, bounds: &TopicBounds, topic: &str) -> String {
         let partition = |(partition, position, end): (PartitionIndex, Option<Offset>, Offset)| {
-            let position = position.map_or_else(|| "has no position".to_owned(), |position| format!("is at {position}"));
-            format!("{topic}-{} (the consumer {position}, the end is {end})", partition.0)
+            let position = position.map_or_else(|| "has no position".to_owned(), |position| format!("is at offset {position}"));
+            format!("{topic}-{} (the consumer {position}, and the end offset is {end})", partition.0)
         };
         let partitions: Vec<_> = self.unfinished(bounds).map(partition).collect();
-        format!("the end was not reached in {READ_TIMEOUT}: {}", partitions.join(", "))
+        format!("the consumer did not reach the end of the log within {READ_TIMEOUT}: {}", partitions.join(", "))
     }
 }
 
@@ -338,13 +341,14 @@ fn summary(request: &ConsumeRequest, count: usize, id: &str) -> String {
         return format!("Processed a total of {count} messages\n");
     }
     let hint = match (count, request.from_beginning, &request.group) {
-        (0, false, None) => "; it started at the end, --from-beginning reads the existing records",
-        (0, false, Some(_)) => "; without committed offsets a group starts at the end, --from-beginning reads the existing records",
-        (0, true, Some(_)) => "; it started at the committed offsets of the group",
+        (0, false, None) => "; the consumer started at the end of the log, so use --from-beginning to read existing records",
+        (0, false, Some(_)) => "; a group without committed offsets starts at the end of the log, so use --from-beginning to read existing \
+         records",
+        (0, true, Some(_)) => "; the consumer resumed from the group's committed offsets",
         _ => "",
     };
-    let end = if request.max_messages == Some(count) { "as many as --max-messages allows" } else { "to the end" };
-    format!("{id} read {}, {end}{hint}\n", counted(count, "record"))
+    let end = if request.max_messages == Some(count) { "reached --max-messages" } else { "reached the end" };
+    format!("{id} read {} and {end}{hint}\n", counted(count, "record"))
 }
 
 #[cfg(test)]

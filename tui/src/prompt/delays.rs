@@ -1,4 +1,4 @@
-//! Why a command took long: what it waited for, from the events of the cluster meanwhile.
+//! Explains what a slow command was waiting for, based on the cluster's events during the command.
 
 use std::collections::BTreeMap;
 
@@ -7,14 +7,14 @@ use tribunal::ids::{BrokerSet, ProcessId, TopicPartition};
 use tribunal::live::Live;
 use tribunal::time::{Duration, Instant};
 
-/// A shorter command needs no reason.
+/// The minimum duration of a command for which the shell explains the delay.
 const LONG: Duration = Duration::from_secs(3);
 
 /// The last known ISR of each partition.
 pub(super) type IsrByPartition = BTreeMap<TopicPartition, BrokerSet>;
 
-/// `44.9 s: b1 waited for b2 until the ISR had shrunk to {1,3}`. Empty: it did not take long, or nothing changed meanwhile.
-/// `isr`: that of each partition before the command; it is brought up to date.
+/// Explains a delay, for example `44.9 s: b1 waited for b2 until the ISR shrank to {1,3}`. Returns an empty string if the command
+/// was fast or no relevant event occurred. `isr` holds each partition's ISR from before the command and is updated in place.
 pub(super) fn reason(live: &Live, isr: &mut IsrByPartition, begun: Instant, news: &[Event]) -> String {
     let length = live.now().since(begun);
     let mut reasons: Vec<String> = Vec::new();
@@ -34,25 +34,25 @@ pub(super) fn reason(live: &Live, isr: &mut IsrByPartition, begun: Instant, news
                 let is_meant = !gone.is_empty() && !is_internal(&live.names().topic(partition.topic));
                 is_meant.then(|| {
                     let leader = live.name_of(event.process);
-                    format!("{leader} waited for {} until the ISR had shrunk to {now}", gone.join(" and "))
+                    format!("{leader} waited for {} until the ISR shrank to {now}", gone.join(" and "))
                 })
             }
             Fact::Controller(ControllerFact::LeaderElected { partition, leader: Some(leader), .. }) => {
                 let leader = live.name_of(ProcessId::Broker(*leader));
                 let name = live.names().partition(*partition);
                 (!is_internal(&live.names().topic(partition.topic)))
-                    .then(|| format!("{name} had no leader that could be reached until {leader} was elected"))
+                    .then(|| format!("{name} had no reachable leader until {leader} was elected"))
             }
-            // Nobody waits for a member that says goodbye.
+            // A member that leaves the group voluntarily causes no delay.
             Fact::Group(GroupFact::MemberLeft { group, why, .. }) if *why != LeaveReason::Left => {
                 let words = event.text(live.names(), &[]).words;
-                Some(format!("the group {group} waited until its coordinator {words}"))
+                Some(format!("group {group} waited until its coordinator {words}"))
             }
             _ => None,
         };
         reasons.extend(reason.filter(|reason| !reasons.contains(reason)));
     }
-    // The last change is what ended the waiting.
+    // The last change is the one that ended the wait.
     reasons
         .last()
         .filter(|_| length >= LONG)

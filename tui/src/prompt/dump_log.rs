@@ -1,9 +1,10 @@
 //! `kafka-dump-log.sh`: prints the segments of a log.
 //!
-//! A file is found by the last two parts of its path: `orders-0/00000000000000000000.log`. The part before them may name a
-//! server: `b2/orders-0/…`. Without one it is the leader of the partition.
+//! A segment file is identified by the last two components of its path, such as `orders-0/00000000000000000000.log`. The preceding
+//! component can name a server, as in `b2/orders-0/…`. If the path names no server, the partition's leader is used.
 //!
-//! Kafka differs: its tool decodes the records of an internal topic only with the option for that. It also prints indexes.
+//! Kafka differs: Kafka's tool decodes the records of an internal topic only if the matching decoder option is given, and it can
+//! also print indexes.
 
 use std::collections::BTreeMap;
 
@@ -29,7 +30,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// The options that print records beside their batches.
+/// The options that print individual records in addition to their batches.
 const WITH_RECORDS: [&str; 5] =
     ["print-data-log", "deep-iteration", "offsets-decoder", "transaction-log-decoder", "cluster-metadata-decoder"];
 
@@ -49,10 +50,10 @@ fn dump_file(live: &mut Live, file: &str, has_records: bool) -> Result<String, C
     let missing = || CommandError::invalid(format!("NoSuchFileException: {file}"));
     let parts: Vec<&str> = file.split(['/', '\\']).collect();
     let [ref before @ .., log, name] = parts[..] else {
-        return Err(CommandError::invalid(format!("`{file}` has no folder: write orders-0/{}", FileName::Segment(Offset::ZERO))));
+        return Err(CommandError::invalid(format!("`{file}` does not include a partition directory; use a path such as orders-0/{}", FileName::Segment(Offset::ZERO))));
     };
     let base = name.strip_suffix(".log").and_then(|base| base.parse().ok()).map(Offset);
-    let base = base.ok_or_else(|| CommandError::invalid(format!("`{name}` is not a segment: only .log files are printed here")))?;
+    let base = base.ok_or_else(|| CommandError::invalid(format!("`{name}` is not a log segment; the simulator can dump only .log files")))?;
     let servers: BTreeMap<String, ProcessId> = live.servers().map(|(process, _)| (process.to_string(), process)).collect();
     let named = before.last().and_then(|name| servers.get(*name)).copied();
     let (partition, leader) = if log == TopicPartition::METADATA.to_string() {
@@ -70,7 +71,7 @@ fn dump_file(live: &mut Live, file: &str, has_records: bool) -> Result<String, C
     let segment = dumped.segments.iter().find(|segment| segment.base == base).ok_or_else(missing)?;
     let format = RecordFormat::of(partition, live.names());
     let batches = segment.batches.iter().map(|batch| {
-        // Kafka's tool cannot know what a power failure would remove.
+        // Report every batch as durable, because Kafka's tool cannot know which data a power failure would lose.
         let batch = BatchDump { is_durable: true, ..batch.clone() };
         dump::batch(&batch, has_records.then_some(&format))
     });

@@ -1,15 +1,15 @@
-//! Why a command failed: Kafka's name of the error, and a message.
+//! The error type for shell commands, which combines a Kafka error code with a message.
 
 use std::fmt;
 
 use tribunal::error::ErrorCode;
 use tribunal::scenario::Mistake;
 
-/// Why a command failed, with the output that it had until then.
+/// A command's error, together with any output that the command produced before it failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct CommandError {
     code: ErrorCode,
-    /// Empty if `output` says what failed.
+    /// The error message, which is empty if `output` already describes the failure.
     message: String,
     output: String,
 }
@@ -19,29 +19,29 @@ impl CommandError {
         Self { code, message: message.into(), output: String::new() }
     }
 
-    /// The line itself is wrong: INVALID_REQUEST.
+    /// Creates an `INVALID_REQUEST` error for an invalid command line.
     pub(super) fn invalid(message: impl Into<String>) -> Self {
         Self::new(ErrorCode::InvalidRequest, message)
     }
 
-    /// A command that failed in part; the output says what failed.
+    /// Creates an error for a partially failed command whose output describes the failure.
     pub(super) fn partial(output: impl Into<String>) -> Self {
         Self::invalid("").after(&output.into())
     }
 
-    /// The reader of scenarios rejected a part of the line.
+    /// Creates an error for a part of the command that the scenario parser rejected.
     pub(super) fn from_mistake(code: ErrorCode, mistake: &Mistake) -> Self {
         let help = mistake.help.as_ref().map(|help| format!(" ({help})")).unwrap_or_default();
         Self::new(code, format!("{}{help}", mistake.message))
     }
 
-    /// The same error with `output` before it.
+    /// Prepends `output` to the error's output.
     pub(super) fn after(mut self, output: &str) -> Self {
         self.output.insert_str(0, output);
         self
     }
 
-    /// The same error with what failed before its message.
+    /// Prefixes the error's message with a description of the operation that failed.
     pub(super) fn explained(self, failed: &str) -> Self {
         Self { message: format!("{failed}: {}", self.message), ..self }
     }
@@ -54,55 +54,55 @@ impl CommandError {
         self.code == code
     }
 
-    /// An error response to a request about `subject`: a topic, a partition, a group or a broker.
+    /// Creates an error from an error response. `subject` is the topic, partition, group or broker that the request referred to.
     pub(super) fn from_code(code: ErrorCode, subject: &str) -> Self {
         let message = match code {
-            ErrorCode::UnknownTopicOrPartition => format!("there is no topic or partition {subject}"),
+            ErrorCode::UnknownTopicOrPartition => format!("the topic or partition {subject} does not exist"),
             ErrorCode::TopicAlreadyExists => format!("{subject} already exists"),
             ErrorCode::InvalidTopicException => format!("{subject} is not a valid topic name"),
-            ErrorCode::InvalidReplicationFactor => format!("{subject} needs more replicas than there are live brokers"),
+            ErrorCode::InvalidReplicationFactor => format!("the replication factor of {subject} exceeds the number of live brokers"),
             ErrorCode::InvalidPartitions => {
-                format!("{subject} already has as many partitions, or more: the number can only be increased")
+                format!("{subject} already has at least that many partitions, and the partition count can only be increased")
             }
             ErrorCode::InvalidConfig => format!("the configuration is not valid for {subject}"),
             ErrorCode::GroupIdNotFound => format!("Group {subject} not found."),
-            ErrorCode::InvalidGroupId => format!("{subject} is not a valid group id"),
-            ErrorCode::NonEmptyGroup => format!("{subject} has members: they have to leave first"),
-            ErrorCode::UnknownMemberId => format!("{subject} has members, and the sender of the request is not one of them"),
-            ErrorCode::LeaderNotAvailable => format!("{subject} has no leader now"),
-            ErrorCode::NotLeaderOrFollower => format!("the broker that received the request does not lead {subject}"),
-            ErrorCode::CoordinatorNotAvailable => format!("{subject} has no coordinator now"),
-            ErrorCode::NotCoordinator => format!("the broker that received the request does not coordinate {subject}"),
-            ErrorCode::CoordinatorLoadInProgress => format!("the coordinator of {subject} is still loading its log"),
+            ErrorCode::InvalidGroupId => format!("{subject} is not a valid group ID"),
+            ErrorCode::NonEmptyGroup => format!("{subject} still has active members; stop them first"),
+            ErrorCode::UnknownMemberId => format!("{subject} has active members, and the client that sent the request is not one of them"),
+            ErrorCode::LeaderNotAvailable => format!("{subject} currently has no leader"),
+            ErrorCode::NotLeaderOrFollower => format!("the broker that received the request is not the leader for {subject}"),
+            ErrorCode::CoordinatorNotAvailable => format!("{subject} currently has no coordinator"),
+            ErrorCode::NotCoordinator => format!("the broker that received the request is not the coordinator for {subject}"),
+            ErrorCode::CoordinatorLoadInProgress => format!("the coordinator for {subject} is still loading its log"),
             ErrorCode::RequestTimedOut => {
-                format!("no response about {subject} in time: the brokers are down, cut off, or too few")
+                format!("the request for {subject} timed out; brokers may be down or unreachable, or too few may be available")
             }
-            ErrorCode::NetworkException => format!("the connection broke before a response about {subject} arrived"),
+            ErrorCode::NetworkException => format!("the connection closed before the response for {subject} arrived"),
             ErrorCode::NotEnoughReplicas => {
-                format!("{subject} has fewer replicas in sync than min.insync.replicas: nothing was appended")
+                format!("{subject} has fewer in-sync replicas than min.insync.replicas, so the record was not appended")
             }
             ErrorCode::NotEnoughReplicasAfterAppend => {
-                format!("the ISR of {subject} shrank during the append: fewer than min.insync.replicas have the record")
+                format!("the ISR of {subject} shrank during the append, so fewer than min.insync.replicas replicas have the record")
             }
             ErrorCode::MessageTooLarge => {
-                format!("the record is larger than max.request.size of its producer, or than max.message.bytes of {subject}")
+                format!("the record exceeds the producer's max.request.size or the max.message.bytes of {subject}")
             }
             ErrorCode::InvalidTimestamp => {
-                format!("the record's timestamp is too far from the clock of the broker that leads {subject}")
+                format!("the record's timestamp differs too much from the clock of the leader for {subject}")
             }
-            ErrorCode::InvalidRecord => format!("{subject} is compacted: it accepts no record without a key"),
-            ErrorCode::OffsetOutOfRange => format!("the offset lies outside the log of {subject}"),
-            ErrorCode::KafkaStorageError => format!("the disk of {subject} failed"),
+            ErrorCode::InvalidRecord => format!("{subject} is compacted, so every record must have a key"),
+            ErrorCode::OffsetOutOfRange => format!("the offset is out of range for the log of {subject}"),
+            ErrorCode::KafkaStorageError => format!("the disk that stores {subject} failed"),
             ErrorCode::PolicyViolation => {
-                format!("Request parameters do not satisfy the configured policy: those of {subject}")
+                format!("Request parameters do not satisfy the configured policy (for {subject})")
             }
-            _ => format!("the request about {subject} failed"),
+            _ => format!("the request for {subject} failed"),
         };
         Self::new(code, message)
     }
 }
 
-/// `ERROR NAME: message`, after the output.
+/// Formats the partial output, followed by `ERROR NAME: message`.
 impl fmt::Display for CommandError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.output)?;

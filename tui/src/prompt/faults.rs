@@ -1,6 +1,7 @@
-//! Faults: `crash`, `power-off`, `restart`, `pause`, `resume`, `cut`, `loss`, `delay`, `answer`, `skew`, `drift` and `heal`.
+//! The fault commands: `crash`, `power-off`, `restart`, `pause`, `resume`, `cut`, `loss`, `delay`, `answer`, `skew`, `drift` and
+//! `heal`.
 //!
-//! A command becomes the text of a fault in a scenario, which names processes (`b1`) or roles (`leader(orders-0)`).
+//! Each command is translated into a scenario fault, which targets processes (`b1`) or roles (`leader(orders-0)`).
 
 use std::fmt;
 
@@ -16,23 +17,23 @@ use super::error::CommandError;
 use super::options::{AllowedOptions, Options};
 use super::times::in_one_unit;
 
-/// A fault that lasts until a command ends it.
+/// A fault that stays active until a command ends it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ActiveFault {
     number: usize,
     /// The paused processes, or the two sides of a link.
     sides: Vec<Side>,
     description: String,
-    /// `resume` or `heal`
+    /// The command that ends the fault, either `resume` or `heal`.
     ended_by: &'static str,
 }
 
-/// The targets of a fault: all, or those on one side of a link.
+/// The targets of a fault, or the targets on one side of a link.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Side {
-    /// Processes and roles, as in the command.
+    /// The processes and roles as written in the command.
     targets: Vec<String>,
-    /// The processes that they matched when the fault struck.
+    /// The processes that the targets matched when the fault fired.
     processes: Vec<String>,
 }
 
@@ -41,12 +42,12 @@ impl Side {
         Self { targets: split_side(text), processes: Vec::new() }
     }
 
-    /// Whether one of these names is a target of this side.
+    /// Returns whether any of `names` is a target on this side.
     fn has_any(&self, names: &[String]) -> bool {
         names.iter().any(|name| self.targets.contains(name) || self.processes.contains(name))
     }
 
-    /// Whether these names are all of its targets, or more.
+    /// Returns whether `names` includes every target on this side.
     fn is_within(&self, names: &[String]) -> bool {
         let has_all = |own: &[String]| own.iter().all(|name| names.contains(name));
         has_all(&self.targets) || has_all(&self.processes)
@@ -59,27 +60,27 @@ impl fmt::Display for ActiveFault {
     }
 }
 
-/// `crash`, `power-off` and `restart`.
+/// Parses the `crash`, `power-off` and `restart` commands.
 pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<LineAction, CommandError> {
     let targets = targets(kind, options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
         let is_restart = kind == "restart";
-        // Otherwise the session would get a fault that changes nothing.
+        // Avoid recording a fault that would have no effect.
         if targets.iter().all(|name| live.is_named_up(name) == Some(is_restart)) {
-            return Ok(format!("{names}: {} already", if is_restart { "up" } else { "down" }));
+            return Ok(format!("{names}: already {}", if is_restart { "up" } else { "down" }));
         }
         let struck = start(live, &format!("{kind} = {}", list(&targets)), None)?;
         let is_client = |processes: &[ProcessId]| processes.iter().all(|process| matches!(process, ProcessId::Client(_)));
-        // A role without a holder matched no process, while another target did.
+        // Skip a role that matched no process, which can happen as long as another target matched.
         let hit = targets.iter().zip(&struck.matched).filter(|(_, processes)| !processes.is_empty());
         let (clients, servers): (Vec<_>, Vec<_>) = hit.partition(|(_, processes)| is_client(processes));
-        // Clients have no files.
+        // Clients have no files, so their messages do not mention data.
         let (server_result, client_result) = match kind {
-            "crash" => ("down: the process was killed, its files are unchanged", "down: the process was killed"),
-            "power-off" => ("down: the machine lost power, unsynced data is lost", "down: the machine lost power"),
-            _ if serves_again(live, &struck) => ("restarted, and in service", "restarted"),
-            _ => ("restarted: it reads its log", "restarted"),
+            "crash" => ("down (killed; files are intact)", "down (killed)"),
+            "power-off" => ("down (power failure; unsynced data is lost)", "down (power failure)"),
+            _ if serves_again(live, &struck) => ("restarted and in service", "restarted"),
+            _ => ("restarted and recovering its log", "restarted"),
         };
         let mut text = String::new();
         for (group, result) in [(servers, server_result), (clients, client_result)] {
@@ -92,29 +93,29 @@ pub(super) fn process_fault(kind: &'static str, options: &Options) -> Result<Lin
     })
 }
 
-/// How long a server may take to end, or to serve again after its start.
+/// The time limit for a server to shut down, or to be back in service after a restart.
 pub(super) const SERVER_TIME_MAX: Duration = Duration::from_secs(60);
 
-/// Whether a name can only be that of a server, or of the role of one.
+/// Returns whether a name can refer only to a server or a server role.
 pub(super) fn is_server(name: &str) -> bool {
     let name = server_names(name);
     let is_numbered = name.strip_prefix(['b', 'k']).is_some_and(|number| number.parse::<u16>().is_ok());
     is_numbered || name.contains('(')
 }
 
-/// `stop b1`: the controlled shutdown of servers. It returns when they have ended.
+/// Parses `stop b1`, which performs a controlled shutdown of servers. The command returns once the servers have stopped.
 pub(super) fn stop_servers(options: &Options) -> Result<LineAction, CommandError> {
     let targets = targets("stop", options)?;
     LineAction::run(move |cluster| {
         let (live, names) = (&mut cluster.live, targets.join(", "));
         if targets.iter().all(|name| live.is_named_up(name) == Some(false)) {
-            return Ok(format!("{names}: down already"));
+            return Ok(format!("{names}: already down"));
         }
         let struck = start(live, &format!("shutdown = {}", list(&targets)), None)?;
         let named = targets.iter().zip(&struck.matched).map(|(target, processes)| with_processes(live, target, processes));
         let names = named.collect::<Vec<_>>().join(", ");
         if live.wait_for_end(&struck.matched.concat(), SERVER_TIME_MAX) {
-            Ok(format!("{}  {names}: down: the process has ended in order", live.now()))
+            Ok(format!("{}  {names}: down (controlled shutdown complete)", live.now()))
         } else {
             Err(CommandError::new(ErrorCode::RequestTimedOut, format!("{names}: still shutting down")))
         }
@@ -152,10 +153,10 @@ pub(super) fn cut(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn loss(options: &mut Options) -> Result<LineAction, CommandError> {
     let [from, to, percent] = options.words()[..] else { return Err(usage_error("loss")) };
     let (from, to, percent) = (server_names(from), server_names(to), percent.trim_end_matches('%'));
-    // `parse` also accepts `inf` and `1e9`, which are no numbers of a scenario.
+    // `parse` also accepts `inf` and `1e9`, which are not valid percentages in a scenario.
     let is_number = percent.chars().all(|letter| letter.is_ascii_digit() || letter == '.') && percent.parse::<f64>().is_ok();
     if !is_number {
-        return Err(CommandError::invalid(format!("`{percent}` is not a percentage of messages such as 10%")));
+        return Err(CommandError::invalid(format!("invalid percentage `{percent}`: expected a value such as 10%")));
     }
     let fault = format!("loss = {{ from = {}, to = {}, percent = {percent} }}", side(&from), side(&to));
     let description = format!("loss {from} -> {to} {percent}%");
@@ -203,7 +204,7 @@ pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, ppm] = options.words()[..] else { return Err(usage_error("drift")) };
     let process = server_names(process);
-    let ppm: i64 = ppm.parse().map_err(|_| CommandError::invalid(format!("`{ppm}` is not a rate in ppm: 20000 is 2 %")))?;
+    let ppm: i64 = ppm.parse().map_err(|_| CommandError::invalid(format!("invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%")))?;
     let fault = format!("clock-drift = {{ process = {}, ppm = {ppm} }}", quoted(&process));
     let description = format!("drift {process} {ppm} ppm");
     lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&process)], description, ended_by: "heal" })
@@ -215,7 +216,7 @@ pub(super) fn heal(options: &mut Options) -> Result<LineAction, CommandError> {
         [a, b] => {
             let (a, b) = (split_side(&server_names(a)), split_side(&server_names(b)));
             let is_between = move |fault: &ActiveFault| match fault.sides.as_slice() {
-                // `heal b1 b2` also ends `cut b2 b1`, and `cut b1,b3 b2` as a whole.
+                // `heal b1 b2` also ends `cut b2 b1` and the whole of `cut b1,b3 b2`.
                 [from, to] => (from.has_any(&a) && to.has_any(&b)) || (from.has_any(&b) && to.has_any(&a)),
                 _ => false,
             };
@@ -230,7 +231,7 @@ fn targets(command: &str, options: &Options) -> Result<Vec<String>, CommandError
     if targets.is_empty() { Err(usage_error(command)) } else { Ok(targets) }
 }
 
-/// Writes the names of servers in lower case (`B1,K1`), and keeps any other text.
+/// Converts server names such as `B1,K1` to lowercase, and leaves all other text unchanged.
 pub(super) fn server_names(text: &str) -> String {
     let name = |name: &str| {
         let number = name.strip_prefix(['B', 'K']).filter(|number| number.parse::<u16>().is_ok());
@@ -239,14 +240,14 @@ pub(super) fn server_names(text: &str) -> String {
     text.split(',').map(name).collect::<Vec<_>>().join(",")
 }
 
-/// Starts a fault that lasts until a command ends it. The cluster gives it its number.
+/// Starts a fault that stays active until a command ends it. The cluster assigns the fault's number.
 fn lasting(fault: String, active: ActiveFault) -> Result<LineAction, CommandError> {
     LineAction::run(move |cluster| {
         let duration_key = if active.ended_by == "resume" { "resume-after" } else { "heal-after" };
         let live = &mut cluster.live;
         let mut targets = active.sides.iter().flat_map(|side| &side.targets);
         if active.ended_by == "resume" && targets.all(|name| live.is_named_up(name) == Some(false)) {
-            return Err(CommandError::invalid("a process that is down cannot be paused"));
+            return Err(CommandError::invalid("cannot pause a process that is down"));
         }
         let struck = start(live, &fault, Some(duration_key))?;
         let active = active.struck(live, &struck);
@@ -257,7 +258,7 @@ fn lasting(fault: String, active: ActiveFault) -> Result<LineAction, CommandErro
 }
 
 impl ActiveFault {
-    /// Adds what is known once it has struck: its number, and the processes that its roles matched.
+    /// Records the details that are known once the fault has fired: its number and the processes that its roles matched.
     fn struck(mut self, live: &Live, struck: &Struck) -> Self {
         self.number = struck.number;
         let mut matched = struck.matched.iter();
@@ -271,8 +272,9 @@ impl ActiveFault {
     }
 }
 
-/// Waits until restarted servers serve again, so that a script can go on with the next one. Only beside real clients: else no time passes
-/// between commands, and the session would not show what happens meanwhile.
+/// Waits until the restarted brokers are back in service, so that a script can continue with the next broker. The wait happens only
+/// when the cluster serves external clients. Otherwise, no time passes between commands, and waiting would hide the events during
+/// the restart.
 fn serves_again(live: &mut Live, struck: &Struck) -> bool {
     let brokers = struck.matched.iter().flatten().filter_map(|process| match process {
         ProcessId::Broker(broker) => Some(*broker),
@@ -283,7 +285,7 @@ fn serves_again(live: &mut Live, struck: &Struck) -> bool {
     live.is_served() && !brokers.is_empty() && live.wait_until(SERVER_TIME_MAX, is_back)
 }
 
-/// A target, for a role with the processes that it matched: `leader(t-0) is b1`.
+/// Formats a target. A role is followed by the processes that it matched, as in `leader(t-0) is b1`.
 fn with_processes(live: &Live, target: &str, processes: &[ProcessId]) -> String {
     let names: Vec<String> = processes.iter().map(|process| live.name_of(*process)).collect();
     match names.as_slice() {
@@ -293,19 +295,19 @@ fn with_processes(live: &Live, target: &str, processes: &[ProcessId]) -> String 
     }
 }
 
-/// The same as a name: `leader(t-0) [b1]`, as in the events of faults.
+/// Formats a target in the style of fault events, such as `leader(t-0) [b1]`.
 fn in_brackets(live: &Live, target: &str, processes: &[ProcessId]) -> String {
     let names: Vec<String> = processes.iter().map(|process| live.name_of(*process)).collect();
     if names.is_empty() || names == [target] { target.to_owned() } else { format!("{target} [{}]", names.join(", ")) }
 }
 
-/// Starts a fault. `duration_key`: the key that has its duration in a scenario, if it has one.
+/// Starts a fault. `duration_key` is the scenario key for the fault's duration, if the fault has a duration.
 fn start(live: &mut Live, fault: &str, duration_key: Option<&'static str>) -> Result<Struck, CommandError> {
     let started =
         live.fault(fault, duration_key).map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
-    // A role may have no holder: a partition without a leader, for example.
+    // A role can match no process, for example when a partition has no leader.
     if started.was_missed {
-        return Err(CommandError::invalid("the target matched no process: nothing happened"));
+        return Err(CommandError::invalid("the fault's target matches no process, so nothing happened"));
     }
     Ok(started)
 }
@@ -315,8 +317,8 @@ fn end(cluster: &mut PromptCluster, is_selected: impl Fn(&ActiveFault) -> bool) 
     if ended.is_empty() {
         let active: Vec<_> = cluster.faults.iter().map(ToString::to_string).collect();
         let active =
-            if active.is_empty() { "no fault is active".to_owned() } else { format!("active faults are {}", active.join("; ")) };
-        return Err(CommandError::invalid(format!("there is no such fault to end; {active}")));
+            if active.is_empty() { "no fault is active".to_owned() } else { format!("the active faults are: {}", active.join("; ")) };
+        return Err(CommandError::invalid(format!("no matching fault to end; {active}")));
     }
     let mut text = String::new();
     for fault in ended {
@@ -326,7 +328,7 @@ fn end(cluster: &mut PromptCluster, is_selected: impl Fn(&ActiveFault) -> bool) 
     Ok(text)
 }
 
-/// One side of a link: `b1` or `b1,b2`. A role may have a comma itself.
+/// Formats one side of a link, such as `b1` or `b1,b2`. A role is not split, because it can contain a comma.
 fn side(text: &str) -> String {
     list(&split_side(text))
 }
@@ -335,7 +337,7 @@ fn split_side(text: &str) -> Vec<String> {
     if text.contains('(') { vec![text.to_owned()] } else { text.split(',').map(str::to_owned).collect() }
 }
 
-/// One name as a string, several as an array.
+/// Formats a single name as a TOML string, and several names as a TOML array.
 fn list(names: &[String]) -> String {
     match names {
         [name] => quoted(name),
@@ -343,7 +345,7 @@ fn list(names: &[String]) -> String {
     }
 }
 
-/// A string of TOML. Removes the characters that would need an escape: no name has them.
+/// Formats a TOML string. Characters that would need escaping are removed, because no valid name contains them.
 fn quoted(text: &str) -> String {
     let kept: String = text.chars().filter(|letter| !letter.is_control() && !matches!(letter, '"' | '\\')).collect();
     format!("\"{kept}\"")

@@ -1,4 +1,4 @@
-//! How a consumed record is printed: in the prompt's own form, or by one of the formatters of Kafka's console consumer.
+//! Formats consumed records, either in the shell's own format or like one of the formatters of Kafka's console consumer.
 
 use tribunal::coordinator::records::GroupRecord;
 use tribunal::event::ReadRecord;
@@ -15,14 +15,14 @@ use super::options::Options;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Formatter {
-    /// `orders-0 @3  key: value`
+    /// The shell's own format, such as `orders-0 @3  key: value`.
     #[default]
     Place,
-    /// `DefaultMessageFormatter`
+    /// Kafka's `DefaultMessageFormatter`.
     Default(DefaultFormat),
-    /// `NoOpMessageFormatter`
+    /// Kafka's `NoOpMessageFormatter`.
     NoOp,
-    /// `OffsetsMessageFormatter`: the committed offsets in `__consumer_offsets`, as JSON.
+    /// Kafka's `OffsetsMessageFormatter`, which prints the committed offsets in `__consumer_offsets` as JSON.
     Offsets,
 }
 
@@ -47,7 +47,8 @@ enum PrintedPart {
     Value,
 }
 
-/// The parts of a record in the order in which Kafka prints them, with the property and its default.
+/// The parts of a record in the order in which Kafka prints them, each with the property that enables it and that property's
+/// default.
 const PARTS: [(PrintedPart, &str, bool); 7] = [
     (PrintedPart::Timestamp, "print.timestamp", false),
     (PrintedPart::Partition, "print.partition", false),
@@ -81,16 +82,16 @@ impl Formatter {
             "org.apache.kafka.tools.consumer.NoOpMessageFormatter" => Self::NoOp,
             "org.apache.kafka.tools.consumer.OffsetsMessageFormatter" => Self::Offsets,
             class if class.starts_with("org.apache.kafka.tools.consumer.") => {
-                return Err(CommandError::invalid(format!("the formatter {class} is not supported here")));
+                return Err(CommandError::invalid(format!("the simulator does not support the formatter {class}")));
             }
-            // Kafka's tool prints only the name of the class.
+            // Kafka's tool prints only the class name.
             class => return Err(CommandError::invalid(format!("ClassNotFoundException: {class}"))),
         };
         properties.note_unused(options);
         Ok(formatter)
     }
 
-    /// Whose clock the timestamps of a topic are from, as Kafka prints it. Empty if no timestamp is printed.
+    /// Returns the topic's timestamp type as Kafka prints it, or an empty string if this format prints no timestamps.
     pub(super) fn timestamp_type(&self, live: &mut Live, topic: &str) -> Result<String, CommandError> {
         if !matches!(self, Self::Default(format) if format.parts.contains(&PrintedPart::Timestamp)) {
             return Ok(String::new());
@@ -100,11 +101,11 @@ impl Formatter {
         Ok(config.map_or_else(|| "CreateTime".to_owned(), |config| config.value))
     }
 
-    /// Formats a record as the broker has sent it: the event of the consumer has only a part of its value.
+    /// Formats a record from the data that the broker sent, because the consumer's event contains only part of the value.
     pub(super) fn format(&self, live: &mut Live, read: &ReadFrom<'_>, record: &ReadRecord) -> String {
         let ReadFrom { topic, partition, timestamp_type } = *read;
         let Some(fetched) = live.fetched(partition, record.offset).cloned() else {
-            return format!("{topic}-{} @{}  (its batch cannot be read)\n", partition.partition.0, record.offset);
+            return format!("{topic}-{} @{}  (cannot read the record's batch)\n", partition.partition.0, record.offset);
         };
         let text = |bytes: &[u8]| printable(&String::from_utf8_lossy(bytes));
         let (key, value) = (fetched.key.as_deref().map(text), fetched.value.as_deref().map(text));
@@ -138,7 +139,7 @@ impl Formatter {
     }
 }
 
-/// Where a record was read.
+/// The partition from which a record was read.
 pub(super) struct ReadFrom<'t> {
     pub(super) topic: &'t str,
     pub(super) partition: TopicPartition,
@@ -146,13 +147,13 @@ pub(super) struct ReadFrom<'t> {
     pub(super) timestamp_type: &'t str,
 }
 
-/// Escapes control characters except tabs: a record must not control the terminal.
+/// Escapes all control characters except tabs, so that a record cannot send commands to the terminal.
 fn printable(text: &str) -> String {
     let is_plain = |letter: char| !letter.is_control() || letter == '\t';
     text.chars().map(|letter| if is_plain(letter) { letter.to_string() } else { letter.escape_default().to_string() }).collect()
 }
 
-/// Formats a committed offset, or the tombstone of one, as JSON. `None`: the record is another one of `__consumer_offsets`.
+/// Formats a committed offset or its tombstone as JSON. Returns `None` for any other kind of record in `__consumer_offsets`.
 fn committed_offset(live: &mut Live, record: &Record) -> Option<String> {
     let GroupRecord::Offset(group, NamedPartition { topic, partition }, value) =
         GroupRecord::decode(record.key.as_ref()?, record.value.as_ref()).ok()?

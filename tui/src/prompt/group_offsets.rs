@@ -1,5 +1,5 @@
-//! `offsets`: resets and deletes the committed offsets of a group. `kafka-consumer-groups.sh` does the same with `--reset-offsets`
-//! and `--delete-offsets`.
+//! `offsets`: resets and deletes a consumer group's committed offsets. This module also implements `--reset-offsets` and
+//! `--delete-offsets` for `kafka-consumer-groups.sh`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::UNIX_EPOCH;
@@ -43,11 +43,11 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     }
 }
 
-/// A topic, or some of its partitions: `orders`, `orders:0,2`.
+/// A whole topic (`orders`) or some of its partitions (`orders:0,2`).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct TopicPartitions {
     topic: String,
-    /// Empty: all.
+    /// The selected partitions. An empty list selects all partitions.
     partitions: Vec<u32>,
 }
 
@@ -63,7 +63,7 @@ impl TopicPartitions {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Reset {
     group: String,
-    /// Empty: all topics with a committed offset of the group.
+    /// The topics to reset. An empty list selects every topic for which the group has a committed offset.
     topics: Vec<TopicPartitions>,
     to: ResetTarget,
     mode: ResetMode,
@@ -73,7 +73,7 @@ pub(super) struct Reset {
 enum ResetMode {
     Execute,
     DryRun,
-    /// Neither option of Kafka's tool is given: a dry run with a warning.
+    /// Neither `--execute` nor `--dry-run` was given, so the tool performs a dry run and prints a warning.
     Unspecified,
 }
 
@@ -84,9 +84,9 @@ enum ResetTarget {
     Current,
     Offset(i64),
     Shift(i64),
-    /// The first record with this timestamp or a later one.
+    /// The first record at or after this timestamp.
     Time(Timestamp),
-    /// The same, at this duration before now.
+    /// The first record whose timestamp is at most this duration in the past.
     Before(Duration),
 }
 
@@ -104,8 +104,8 @@ impl ResetTarget {
         let given: Vec<Self> = given.into_iter().flatten().collect();
         let [target] = <[Self; 1]>::try_from(given).map_err(|_| {
             CommandError::invalid(
-                "a reset takes exactly one of --to-earliest, --to-latest, --to-current, --to-offset N, --shift-by N, \
-                 --to-datetime TIME and --by-duration PT1H",
+                "specify exactly one of --to-earliest, --to-latest, --to-current, --to-offset N, --shift-by N, --to-datetime \
+                 TIME or --by-duration PT1H",
             )
         })?;
         Ok(target)
@@ -116,7 +116,7 @@ impl Reset {
     /// Reads the options of `kafka-consumer-groups.sh --reset-offsets`.
     pub(super) fn read_tool(options: &Options, group: String) -> Result<Self, CommandError> {
         let mode = match (options.has("execute"), options.has("dry-run")) {
-            (true, true) => return Err(CommandError::invalid("--reset-offsets takes one of --dry-run and --execute")),
+            (true, true) => return Err(CommandError::invalid("--reset-offsets accepts only one of --dry-run and --execute")),
             (true, false) => ResetMode::Execute,
             (false, true) => ResetMode::DryRun,
             (false, false) => ResetMode::Unspecified,
@@ -132,10 +132,10 @@ impl Reset {
     }
 }
 
-/// Reads `2026-01-01T00:00:01.500`, in UTC unless it ends with `Z` or an offset such as `+02:00`. The time, its seconds and their
-/// fraction may be missing.
+/// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp is in UTC unless it ends with an offset such as `+02:00`,
+/// and it may end with `Z`. The time of day, the seconds and the fractional seconds are optional.
 fn datetime(text: &str) -> Result<Timestamp, CommandError> {
-    let wrong = || CommandError::invalid(format!("`{text}` is not a time such as 2026-01-01T00:00:01.500 (UTC)"));
+    let wrong = || CommandError::invalid(format!("invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"));
     let read = text.parse::<Datetime>().map_err(|_| wrong())?;
     let date = read.date.ok_or_else(wrong)?;
     let time = read.time.unwrap_or(Time { hour: 0, minute: 0, second: None, nanosecond: None });
@@ -150,7 +150,7 @@ fn datetime(text: &str) -> Result<Timestamp, CommandError> {
     Ok(Timestamp(ms - offset_minutes * 60_000))
 }
 
-/// Kafka's tool accepts only times with milliseconds.
+/// Rejects a timestamp without milliseconds, as Kafka's tool does.
 fn check_tool_datetime(text: &str) -> Result<(), CommandError> {
     let Some((_, time)) = text.split_once('T') else {
         let wrong = "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
@@ -160,12 +160,12 @@ fn check_tool_datetime(text: &str) -> Result<(), CommandError> {
         return Ok(());
     }
     let zone = if time.contains(['+', '-', 'Z']) { "" } else { "Z" };
-    Err(CommandError::invalid(format!("Unparseable date: \"{text}{zone}\" has no milliseconds, as in 2026-01-01T00:00:01.500")))
+    Err(CommandError::invalid(format!("Unparseable date: \"{text}{zone}\" (include milliseconds, as in 2026-01-01T00:00:01.500)")))
 }
 
 fn duration(text: &str) -> Result<Duration, CommandError> {
     iso_duration(text).ok_or_else(|| {
-        CommandError::invalid(format!("`{text}` is not a duration of ISO 8601 within the limits, such as P1DT2H or PT0.5S"))
+        CommandError::invalid(format!("invalid or out-of-range duration `{text}`: expected an ISO 8601 duration such as P1DT2H or PT0.5S"))
     })
 }
 
@@ -176,7 +176,7 @@ struct NewOffset {
     offset: Offset,
 }
 
-/// Resets the offsets of a group, or only prints the new ones.
+/// Resets a group's offsets, or only prints the new offsets in a dry run.
 pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandError> {
     let group = &reset.group;
     admin::check_group_id(group)?;
@@ -185,14 +185,15 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
         let committed: BTreeSet<String> = admin::committed(live, group)?.into_keys().map(|(topic, _)| topic).collect();
         topics = committed.into_iter().map(|topic| TopicPartitions { topic, partitions: Vec::new() }).collect();
     }
-    // All offsets are computed before the first is committed: an error changes nothing.
+    // Compute all offsets before committing any, so that an error changes nothing.
     let mut text = String::new();
     let mut new = Vec::new();
     for topic in &topics {
         new.extend(new_offsets(live, reset, topic, &mut text)?);
     }
     if reset.mode == ResetMode::Execute {
-        // The coordinator refuses this while the group has members: they would go on from their own positions, and commit those.
+        // The coordinator rejects this request while the group has members, because they would continue from their own positions
+        // and overwrite the new offsets.
         for NewOffset { topic, partition, offset } in &new {
             let command = format!("reset-offsets {group} {topic}-{} to-offset {offset}", partition.0);
             admin::request(live, &command, group, ErrorCode::InvalidRequest)?;
@@ -208,7 +209,8 @@ pub(super) fn reset(live: &mut Live, reset: &Reset) -> Result<String, CommandErr
     Ok(text)
 }
 
-/// Computes the new offsets in a topic. An offset outside the log is set to its start or end, with a warning, as in Kafka.
+/// Computes the new offsets for a topic. As in Kafka, an offset outside the log is clamped to the log's start or end, with a
+/// warning.
 fn new_offsets(
     live: &mut Live,
     reset: &Reset,
@@ -228,7 +230,7 @@ fn new_offsets(
         ResetTarget::Before(duration) => admin::offsets_for_time(live, topic, now.minus(*duration))?,
         _ => BTreeMap::new(),
     };
-    // A shift may lead below 0.
+    // Use signed offsets, because a shift can produce a negative value.
     let signed = |offset: Offset| i64::try_from(offset.0).unwrap_or(i64::MAX);
     let mut new = Vec::new();
     for (partition, log) in &bounds.partitions {
@@ -237,14 +239,14 @@ fn new_offsets(
         let target = match to {
             ResetTarget::Earliest => signed(log.start),
             ResetTarget::Latest => signed(log.end),
-            // Without a committed offset Kafka's tool takes the end.
+            // If the group has no committed offset, Kafka's tool uses the end of the log.
             ResetTarget::Current => signed(current.unwrap_or(log.end)),
             ResetTarget::Offset(offset) => *offset,
-            // Without a record of that time Kafka's tool takes the end.
+            // If no record is at or after the timestamp, Kafka's tool uses the end of the log.
             ResetTarget::Time(_) | ResetTarget::Before(_) => signed(at_time.get(partition).copied().unwrap_or(log.end)),
             ResetTarget::Shift(by) => match current {
                 Some(current) => signed(current).saturating_add(*by),
-                None => return Err(CommandError::invalid(format!("{group} has no committed offset in {partition_name} to shift"))),
+                None => return Err(CommandError::invalid(format!("cannot shift the offset: {group} has no committed offset for {partition_name}"))),
             },
         };
         let (offset, side) = if target > signed(log.end) {
@@ -255,14 +257,14 @@ fn new_offsets(
             (Offset(u64::try_from(target).unwrap_or(0)), None)
         };
         if let Some(side) = side {
-            *warnings += &format!("WARN offset {target} is {side} offset of {partition_name}: it is set to {offset}\n");
+            *warnings += &format!("WARN offset {target} is {side} offset of {partition_name}; using {offset} instead\n");
         }
         new.push(NewOffset { topic: topic.clone(), partition: *partition, offset });
     }
     Ok(new)
 }
 
-/// Deletes the offsets of a group in some topics, and prints the result for each partition.
+/// Deletes a group's offsets for the given topics, and prints the result for each partition.
 pub(super) fn delete(live: &mut Live, group: &str, topics: &[TopicPartitions]) -> Result<String, CommandError> {
     admin::check_group_id(group)?;
     let mut table = format!("{:<15} {:<10} STATUS\n", "TOPIC", "PARTITION");
@@ -292,7 +294,7 @@ pub(super) fn delete(live: &mut Live, group: &str, topics: &[TopicPartitions]) -
             );
             let status = match deleted {
                 Ok(_) => "Successful".to_owned(),
-                // This is an error of the whole group: no other partition can succeed.
+                // This error applies to the whole group, so no other partition can succeed.
                 Err(error) if error.is(ErrorCode::GroupIdNotFound) => {
                     return Err(CommandError::from_code(ErrorCode::GroupIdNotFound, group));
                 }

@@ -1,6 +1,8 @@
-//! `groups` and `kafka-consumer-groups.sh`: lists, describes and deletes groups. (`group_offsets` resets and deletes their offsets.)
+//! `groups` and `kafka-consumer-groups.sh`: lists, describes and deletes consumer groups. The `group_offsets` module resets and
+//! deletes their offsets.
 //!
-//! Kafka differs: its tool resets and deletes the offsets of several groups in one call; here a line is for one group.
+//! Kafka differs: Kafka's tool can reset or delete the offsets of several groups in one call, but the shell accepts only one group
+//! per command.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,9 +29,9 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
         }
         ["describe", group] => {
             let view = match (options.has("members"), options.get("state")) {
-                (true, Some(_)) => return Err(CommandError::invalid("`groups describe` takes one of --members and --state")),
+                (true, Some(_)) => return Err(CommandError::invalid("`groups describe` accepts only one of --members and --state")),
                 (_, Some(state)) if !state.is_empty() => {
-                    return Err(CommandError::invalid("--state takes no value with `groups describe`"));
+                    return Err(CommandError::invalid("--state does not take a value with `groups describe`"));
                 }
                 (true, None) => GroupColumns::Members { with_assignments: true },
                 (false, Some(_)) => GroupColumns::State,
@@ -58,14 +60,14 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     unsupported: "export from-file validate-regex",
 };
 
-/// The actions that an option is valid with. Kafka's tool rejects it with the others.
+/// The actions that each option is valid with. Kafka's tool rejects the option with any other action.
 const VALID_WITH: [(&str, &[&str]); 3] = [
     ("group", &["describe", "delete", "reset-offsets", "delete-offsets"]),
     ("all-groups", &["describe", "delete", "reset-offsets"]),
     ("topic", &["reset-offsets", "delete-offsets", "delete"]),
 ];
 
-/// The same, for options that Kafka's tool rejects with another message.
+/// Like [`VALID_WITH`], for the options that Kafka's tool rejects with a different message.
 const AVAILABLE_WITH: [(&str, &[&str]); 5] = [
     ("members", &["describe"]),
     ("offsets", &["describe"]),
@@ -74,7 +76,8 @@ const AVAILABLE_WITH: [(&str, &[&str]); 5] = [
     ("verbose", &["describe"]),
 ];
 
-/// Options that Kafka's tool accepts with every action, but only uses with `--reset-offsets`: `--delete --dry-run` deletes.
+/// Options that Kafka's tool accepts with every action but uses only with `--reset-offsets`. For example, `--delete --dry-run`
+/// really deletes the group.
 const RESET_OPTIONS: &str =
     "execute dry-run all-topics to-earliest to-latest to-current to-offset shift-by to-datetime by-duration";
 
@@ -99,9 +102,9 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
             LineAction::run(move |cluster| describe(&mut cluster.live, &groups, view))
         }
         "delete" if options.has("topic") => {
-            // Older releases deleted the offsets of that topic. Without this error the line would delete the whole group.
-            let wrong = "The consumer does not support topic-specific offset deletion from a consumer group: \
-                         --delete-offsets --group GROUP --topic TOPIC does it";
+            // Older Kafka releases deleted only that topic's offsets. Without this error, the command would delete the whole group.
+            let wrong = "The consumer does not support topic-specific offset deletion from a consumer group: use --delete-offsets \
+             --group GROUP --topic TOPIC instead";
             Err(CommandError::invalid(wrong))
         }
         "delete" => {
@@ -127,16 +130,17 @@ fn one_group(options: &Options) -> Result<String, CommandError> {
     let mut groups = options.all("group");
     match (groups.next(), groups.next()) {
         (Some(group), None) => Ok(group.to_owned()),
-        _ => Err(CommandError::invalid("a line resets or deletes the offsets of one --group here: write a line for each group")),
+        _ => Err(CommandError::invalid("the simulator resets or deletes offsets for exactly one --group at a time; run a separate command for each \
+         group")),
     }
 }
 
-/// The value of an option as a list. An option without a value is an empty list.
+/// Returns an option's value as a list. An option without a value gives an empty list.
 fn word_list(options: &Options, name: &str) -> Option<Vec<String>> {
     options.get(name).map(|list| split_list(list).into_iter().map(str::to_owned).collect())
 }
 
-/// The groups that a command is for.
+/// The consumer groups that a command applies to.
 enum GroupFilter {
     All,
     Names(Vec<String>),
@@ -162,7 +166,8 @@ impl GroupFilter {
     }
 }
 
-/// Columns of `list`. Each is printed if its list is there, and then only the groups with one of its words (with any, if it is empty).
+/// The optional columns and filters of `list`. A column is printed if its field is `Some`, and a non-empty list restricts the
+/// output to groups with one of the listed values.
 struct ListedGroups {
     states: Option<Vec<String>>,
     types: Option<Vec<String>>,
@@ -189,7 +194,7 @@ fn list(live: &mut Live, filter: &ListedGroups) -> Result<String, CommandError> 
     Ok(line("GROUP", "TYPE", "STATE") + &lines.collect::<String>())
 }
 
-/// Returns the words as Kafka spells them. Errors: one is unknown.
+/// Returns the values in Kafka's capitalization, or an error if any value is unknown.
 fn known_words(words: &[String], what: &str, known: &[&'static str]) -> Result<Vec<&'static str>, CommandError> {
     let find = |word: &String| known.iter().copied().find(|known| known.eq_ignore_ascii_case(word));
     words.iter().map(find).collect::<Option<_>>().ok_or_else(|| {
@@ -210,7 +215,7 @@ fn list_groups(live: &mut Live) -> Result<BTreeMap<String, (GroupKind, GroupStat
     Ok(groups)
 }
 
-/// What `describe` prints of a group.
+/// The view of a group that `describe` prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GroupColumns {
     Offsets { with_epochs: bool },
@@ -230,7 +235,7 @@ impl GroupColumns {
             }
             ["state"] => {
                 if is_verbose {
-                    let note = "--verbose has no effect on --state here: Kafka also prints the epochs of the group";
+                    let note = "--verbose has no effect with --state in the simulator (Kafka would also print the group's epochs)";
                     options.notes.push(note.to_owned());
                 }
                 Ok(Self::State)
@@ -250,9 +255,9 @@ fn describe(live: &mut Live, groups: &GroupFilter, view: GroupColumns) -> Result
 
 fn describe_group(live: &mut Live, group: &str, view: GroupColumns) -> Result<String, CommandError> {
     let (coordinator, mut described) = admin::group(live, group)?;
-    // What a client has told beyond its partitions is kept under a name that no topic can have.
+    // Hide the client's extra assignment data, which is stored under a name that no real topic can have.
     described.members.iter_mut().for_each(|member| member.assignment.retain(|named| !named.topic.starts_with('\0')));
-    // A coordinator describes a group that does not exist as dead.
+    // A coordinator reports a nonexistent group as dead.
     if described.state == GroupState::Dead {
         return Err(CommandError::from_code(ErrorCode::GroupIdNotFound, group));
     }
@@ -289,12 +294,12 @@ fn members(group: &str, described: &DescribedGroup, with_assignments: bool) -> S
     text
 }
 
-/// The width of the column CONSUMER-ID.
+/// Returns the width of the CONSUMER-ID column.
 fn member_width<'m>(members: impl Iterator<Item = &'m MemberId>) -> usize {
     members.map(|member| member.to_string().len()).max().unwrap_or(0).clamp(15, 100)
 }
 
-/// `bills:1,orders:0,2`, or `-`.
+/// Formats an assignment, such as `bills:1,orders:0,2`. An empty assignment is printed as `-`.
 fn assignment_text(assignment: &[NamedPartition]) -> String {
     let mut topics: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for named in assignment {
@@ -304,14 +309,14 @@ fn assignment_text(assignment: &[NamedPartition]) -> String {
     if topics.is_empty() { "-".to_owned() } else { topics.join(",") }
 }
 
-/// The committed offset and the lag of every partition that the group has committed or is assigned.
+/// Formats the committed offset and the lag of every partition that is assigned to the group or has a committed offset.
 fn offsets(live: &mut Live, group: &str, described: &DescribedGroup, with_epochs: bool) -> Result<String, CommandError> {
     let committed = admin::committed(live, group)?;
     let mut owners: BTreeMap<(String, PartitionIndex), &DescribedMember> = BTreeMap::new();
     for member in &described.members {
         owners.extend(member.assignment.iter().map(|named| ((named.topic.clone(), named.partition), member)));
     }
-    // A partition that is assigned is listed before the group has committed an offset in it.
+    // List an assigned partition even if the group has not committed an offset for it yet.
     let keys: BTreeSet<_> = committed.keys().chain(owners.keys()).cloned().collect();
     let mut text = inactive_note(group, described);
     if keys.is_empty() {
@@ -335,7 +340,7 @@ fn offsets(live: &mut Live, group: &str, described: &DescribedGroup, with_epochs
     let mut bounds: BTreeMap<String, Option<TopicBounds>> = BTreeMap::new();
     for key in keys {
         let (topic, partition) = &key;
-        // A topic that was deleted has no bounds: its columns are empty.
+        // A deleted topic has no end offsets, so its columns are empty.
         let topic_bounds = bounds.entry(topic.clone()).or_insert_with(|| admin::bounds(live, topic).ok());
         let end = topic_bounds.as_ref().and_then(|bounds| bounds.partitions.get(partition)).map(|log| log.end);
         let stored = committed.get(&key);
@@ -359,7 +364,7 @@ fn offsets(live: &mut Live, group: &str, described: &DescribedGroup, with_epochs
     Ok(text)
 }
 
-/// Deletes groups. The others are deleted even if one cannot be.
+/// Deletes consumer groups. A failure for one group does not prevent the deletion of the others.
 fn delete(live: &mut Live, groups: &GroupFilter) -> Result<String, CommandError> {
     let (mut deleted, mut errors) = (Vec::new(), Vec::new());
     for group in groups.find(live)? {

@@ -1,38 +1,38 @@
-//! The text of `help`, and of `--help` and `--version` of Kafka's tools.
+//! The output of `help`, and of the `--help` and `--version` options of Kafka's tools.
 
 use super::commands::{COMMANDS, CommandSpec, Usage};
 
-/// The narrowest terminal, in columns.
+/// The minimum supported terminal width, in columns.
 const WIDTH: usize = 80;
-/// Where the effect of a short form starts.
+/// The column at which the description starts for a short usage form.
 const EFFECT_COLUMN: usize = 28;
 
-/// All commands.
+/// Returns the help for all commands.
 pub(super) fn all() -> String {
     let mut text: String = COMMANDS.iter().flat_map(|command| command.usages).map(entry).collect();
-    text += "Kafka's command lines work unchanged, with a note on options without an effect:\n";
+    text += "Kafka's command-line tools also work; a note marks options that have no effect:\n";
     let tools = COMMANDS.iter().filter(|command| command.is_tool()).map(|tool| tool.name);
     text += &wrapped(&tools.collect::<Vec<_>>().join(", "), 2, 2);
-    text += "Each prints its options here with --help.\n";
+    text += "Run a tool with --help to see which options it supports.\n";
     text
 }
 
-/// One command, or a Kafka tool.
+/// Returns the help for one command or Kafka tool.
 pub(super) fn about(name: &str) -> String {
     if let Some(tool) = COMMANDS.iter().find(|command| command.is_tool() && command.name == name) {
         return self::tool(tool);
     }
     let has_name = |usage: &&Usage| usage.form.split(['(', ' ']).any(|word| word == name);
     let text: String = COMMANDS.iter().flat_map(|command| command.usages).filter(has_name).map(long_entry).collect();
-    if text.is_empty() { format!("there is no command `{name}`: `help` lists all commands\n") } else { text }
+    if text.is_empty() { format!("unknown command `{name}`; run `help` to list all commands\n") } else { text }
 }
 
-/// The options of a Kafka tool that work here.
+/// Returns the help for a Kafka tool, which lists the supported options.
 pub(super) fn tool(tool: &CommandSpec) -> String {
     let options = tool.options.usages().iter().map(|option| format!("[{option}]")).collect::<Vec<_>>().join(" ");
     let without_effect = tool.options.without_effect().map(|name| format!("--{name}")).collect::<Vec<_>>().join(", ");
     format!(
-        "The options of {} here:\n{}Accepted without an effect:\n{}",
+        "Supported options of {}:\n{}Accepted but ignored:\n{}",
         tool.name,
         wrapped(&options, 2, 2),
         wrapped(&without_effect, 2, 2)
@@ -43,7 +43,7 @@ pub(super) fn version() -> String {
     format!("tribunal {}: a simulation of Apache Kafka 4\n", env!("CARGO_PKG_VERSION"))
 }
 
-/// One line if the form and its effect fit, else more.
+/// Formats a usage form and its description, on one line if they fit.
 fn entry(usage: &Usage) -> String {
     let Usage { form, effect } = usage;
     if form.len() + 4 <= EFFECT_COLUMN && EFFECT_COLUMN + effect.len() <= WIDTH {
@@ -57,8 +57,8 @@ fn long_entry(usage: &Usage) -> String {
     wrapped(usage.form, 2, 6) + &wrapped(usage.effect, 10, 10)
 }
 
-/// Breaks a text into lines of at most [`WIDTH`] columns, but not within brackets. The first line and the others have their own
-/// indentation.
+/// Wraps text to at most [`WIDTH`] columns, without breaking inside brackets. The first line can be indented differently from the
+/// remaining lines.
 fn wrapped(text: &str, first_indent: usize, indent: usize) -> String {
     let mut depth = 0_i32;
     let is_gap = |letter: char| {

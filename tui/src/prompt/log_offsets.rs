@@ -1,4 +1,5 @@
-//! `kafka-get-offsets.sh`: where logs start and end. `kafka-delete-records.sh`: deletes the records before an offset.
+//! `kafka-get-offsets.sh`, which prints the start and end offsets of logs, and `kafka-delete-records.sh`, which deletes the records
+//! before an offset.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
 enum WantedOffset {
     Earliest,
     Latest,
-    /// The first record with this timestamp or a later one.
+    /// The first record at or after this timestamp.
     Time(Timestamp),
 }
 
@@ -41,10 +42,10 @@ impl WantedOffset {
     fn read(time: Option<&str>) -> Result<Self, CommandError> {
         match time {
             None | Some("-1" | "latest") => Ok(Self::Latest),
-            // Without tiered storage the earliest offset on the brokers is the earliest of all.
+            // Without tiered storage, the earliest local offset is also the earliest offset overall.
             Some("-2" | "earliest" | "-4" | "earliest-local") => Ok(Self::Earliest),
             Some(time @ ("-3" | "max-timestamp" | "-5" | "latest-tiered")) => {
-                Err(CommandError::invalid(format!("--time {time} is an option of Kafka's tool, but not supported here")))
+                Err(CommandError::invalid(format!("Kafka's option --time {time} is not supported by the simulator")))
             }
             Some(time) => time.parse().ok().filter(|ms| *ms >= 0).map(|ms| Self::Time(Timestamp(ms))).ok_or_else(|| {
                 let wrong = format!("Malformed time argument {time}. Please use -1 or latest / -2 or earliest, or ms since 1970");
@@ -54,13 +55,13 @@ impl WantedOffset {
     }
 }
 
-/// Partitions of the topics that match, or of all topics.
+/// Selects a range of partitions in the matching topics, or in all topics.
 struct PartitionFilter {
     topics: Option<TopicFilter>,
     partitions: PartitionRange,
 }
 
-/// Partition numbers, `end` excluded.
+/// A range of partition numbers with an exclusive `end`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct PartitionRange {
     start: u32,
@@ -74,9 +75,9 @@ impl PartitionRange {
         Self { start: partition, end: partition.saturating_add(1) }
     }
 
-    /// Reads `3`, `0-2`, `2-` or `-2`. The end is excluded, as in Kafka.
+    /// Parses `3`, `0-2`, `2-` or `-2`. As in Kafka, the end of a range is exclusive.
     fn read(text: &str) -> Result<Self, CommandError> {
-        let wrong = || CommandError::invalid(format!("`{text}` is not a partition, or a range of partitions such as 0-2"));
+        let wrong = || CommandError::invalid(format!("`{text}` is not a partition number or a partition range such as 0-2"));
         let number = |text: &str, default: u32| if text.is_empty() { Ok(default) } else { text.parse().map_err(|_| wrong()) };
         match text.split_once('-') {
             Some((start, end)) => Ok(Self { start: number(start, 0)?, end: number(end, u32::MAX)? }),
@@ -117,7 +118,8 @@ impl PartitionFilter {
     }
 }
 
-/// Prints `topic:partition:offset`. Leaves out partitions without a record of the time that is looked for.
+/// Prints `topic:partition:offset` for each selected partition. A timestamp lookup omits partitions that have no record at or after
+/// the timestamp.
 fn offsets(live: &mut Live, filters: &[PartitionFilter], spec: WantedOffset, hide_internal: bool) -> Result<String, CommandError> {
     let mut text = String::new();
     let mut has_match = false;
@@ -149,15 +151,15 @@ pub(super) fn read_delete_tool(options: &mut Options) -> Result<LineAction, Comm
     LineAction::run(move |cluster| delete_records(&mut cluster.live, &file))
 }
 
-/// The records of a partition to delete.
+/// The records to delete from one partition.
 struct DeletionItem {
     topic: String,
     partition: u64,
-    /// Excluded. `None`: all records.
+    /// The offset before which records are deleted, or `None` to delete all records.
     before: Option<u64>,
 }
 
-/// Deletes records. The others are deleted even if one partition fails.
+/// Deletes records. A failure for one partition does not affect the other partitions.
 fn delete_records(live: &mut Live, file: &Path) -> Result<String, CommandError> {
     let mut text = "Executing records delete operation\nRecords delete operation completed:\n".to_owned();
     let mut has_failed = false;
@@ -185,13 +187,14 @@ fn low_watermark(responses: &[Response]) -> String {
     deleted.map_or_else(|| "-".to_owned(), |low| low.to_string())
 }
 
-/// Reads `{"partitions": [{"topic": "orders", "partition": 0, "offset": 3}], "version": 1}`. The offset -1 is the end.
+/// Reads a JSON file such as `{"partitions": [{"topic": "orders", "partition": 0, "offset": 3}], "version": 1}`. The offset -1
+/// means the end of the log.
 fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
     let name = file.display();
-    let text = std::fs::read_to_string(file).map_err(|error| CommandError::invalid(format!("{name} cannot be read: {error}")))?;
-    let json: Value = serde_json::from_str(&text).map_err(|error| CommandError::invalid(format!("{name} is not JSON: {error}")))?;
+    let text = std::fs::read_to_string(file).map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
+    let json: Value = serde_json::from_str(&text).map_err(|error| CommandError::invalid(format!("{name} is not valid JSON: {error}")))?;
     let partitions = json.get("partitions").and_then(Value::as_array);
-    let partitions = partitions.ok_or_else(|| CommandError::invalid(format!("{name} has no list `partitions`")))?;
+    let partitions = partitions.ok_or_else(|| CommandError::invalid(format!("{name} does not contain a `partitions` array")))?;
     let deletion = |item: &Value| {
         let topic = item.get("topic").and_then(Value::as_str)?.to_owned();
         let partition = item.get("partition").and_then(Value::as_u64)?;
@@ -199,7 +202,7 @@ fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
         Some(DeletionItem { topic, partition, before: u64::try_from(offset).ok() })
     };
     let wrong =
-        |item: &Value| CommandError::invalid(format!("{name}: {item} needs a topic, a partition and an offset (-1 is the end)"));
+        |item: &Value| CommandError::invalid(format!("{name}: {item} must have a topic, a partition and an offset (-1 means the end of the log)"));
     partitions.iter().map(|item| deletion(item).ok_or_else(|| wrong(item))).collect()
 }
 

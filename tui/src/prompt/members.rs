@@ -1,7 +1,8 @@
-//! `start consumer`, `consume … &` and `stop`: consumers that stay between commands. After each command the prompt tells what they have read,
-//! and what their group has given and taken.
+//! `start consumer`, `consume … &` and `stop`: background consumers that keep running between commands. After each command, the
+//! shell prints the records that these consumers read and the partitions that were assigned to them or revoked.
 //!
-//! Kafka differs: time stops between commands, so a consumer reads on only while a command or `wait` runs, and a moment after it.
+//! Kafka differs: simulated time is paused between commands, so a consumer makes progress only during a command or a `wait`, and
+//! briefly afterward.
 
 use std::fmt::{self, Write as _};
 
@@ -19,15 +20,16 @@ use super::faults;
 use super::formatter::{Formatter, ReadFrom};
 use super::options::{AllowedOptions, Options};
 
-/// How long a new member may take until its group has given it partitions: a rebalance begins with a heartbeat of the others.
+/// The time limit for a new member to receive its assignment. The rebalance has to wait for the other members' next heartbeats.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(15);
-/// How long the consumers read on after each command: a record that was just acknowledged reaches them within some milliseconds.
+/// The time that background consumers keep running after each command. A newly acknowledged record reaches them within a few
+/// milliseconds.
 const MOMENT: Duration = Duration::from_millis(100);
 
 pub(super) const OPTIONS: AllowedOptions =
     AllowedOptions { valued: "group isolation-level", bare: "from-beginning", ..AllowedOptions::NONE };
 
-/// A consumer that stays.
+/// A background consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct StayingConsumer {
     pub(super) name: String,
@@ -39,12 +41,12 @@ pub(super) struct StayingConsumer {
 
 impl fmt::Display for StayingConsumer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "reads {}", self.topic)?;
-        self.group.as_ref().map_or(Ok(()), |group| write!(f, " in the group {group}"))
+        write!(f, "consuming {}", self.topic)?;
+        self.group.as_ref().map_or(Ok(()), |group| write!(f, " in group {group}"))
     }
 }
 
-/// `start consumer [NAME] [TOPIC]`
+/// Parses `start consumer [NAME] [TOPIC]`.
 pub(super) fn read_start(options: &mut Options) -> Result<LineAction, CommandError> {
     let Some(("consumer", words)) = options.words.split_first().map(|(first, rest)| (first.as_str(), rest.to_vec())) else {
         return Err(usage_error("start"));
@@ -69,22 +71,22 @@ pub(super) fn read_start(options: &mut Options) -> Result<LineAction, CommandErr
     })
 }
 
-/// The topic, if there is only one.
+/// Returns the only topic, or an error unless exactly one topic exists.
 fn only_topic(cluster: &PromptCluster) -> Result<String, CommandError> {
     match cluster.topics.as_slice() {
         [topic] => Ok(topic.clone()),
-        [] => Err(CommandError::invalid("there is no topic yet: `topics create NAME`, or `produce TOPIC VALUE`")),
+        [] => Err(CommandError::invalid("no topic exists yet; create one with `topics create NAME` or `produce TOPIC VALUE`")),
         topics => {
             let topics = topics.join(", ");
-            Err(CommandError::invalid(format!("which topic? `start consumer c1 TOPIC`; there are {topics}")))
+            Err(CommandError::invalid(format!("specify a topic, as in `start consumer c1 TOPIC`; the topics are {topics}")))
         }
     }
 }
 
-/// Starts a consumer that stays, and waits until its group has given it partitions.
+/// Starts a background consumer and waits until its group has assigned partitions to it.
 pub(super) fn start(cluster: &mut PromptCluster, name: Option<&str>, request: &ConsumeRequest) -> Result<String, CommandError> {
     if request.max_messages.is_some() || request.idle_timeout.is_some() {
-        return Err(CommandError::invalid("a consumer that stays reads on: --max-messages and --timeout-ms do not go with it"));
+        return Err(CommandError::invalid("--max-messages and --timeout-ms cannot be used with a background consumer"));
     }
     if let Some(group) = &request.group {
         admin::check_group_id(group)?;
@@ -108,14 +110,14 @@ pub(super) fn start(cluster: &mut PromptCluster, name: Option<&str>, request: &C
     }
     let (topic, group, formatter) = (request.topic.clone(), request.group.clone(), request.formatter.clone());
     let member = StayingConsumer { name, process, topic, group, formatter };
-    let text = format!("{}  {} started: it {member}, until `stop {}`", cluster.live.now(), member.name, member.name);
+    let text = format!("{}  {} started, {member} until `stop {}`", cluster.live.now(), member.name, member.name);
     cluster.consumers.push(member);
     Ok(text)
 }
 
-/// `stop NAME`: a consumer that stays, or a server.
+/// Parses `stop NAME`, which stops a background consumer or a server.
 pub(super) fn read_stop(options: &mut Options) -> Result<LineAction, CommandError> {
-    // `stop consumer c1` reads like the opposite of `start consumer c1`.
+    // Also accept `stop consumer c1`, which mirrors `start consumer c1`.
     let words = options.words.strip_prefix(&["consumer".to_owned()]).unwrap_or(&options.words);
     if words.iter().any(|name| faults::is_server(name)) {
         return faults::stop_servers(options);
@@ -125,19 +127,20 @@ pub(super) fn read_stop(options: &mut Options) -> Result<LineAction, CommandErro
     LineAction::run(move |cluster| {
         let Some(index) = cluster.consumers.iter().position(|member| member.name == name) else {
             let names: Vec<&str> = cluster.consumers.iter().map(|member| member.name.as_str()).collect();
-            let known = if names.is_empty() { "none was started".to_owned() } else { format!("there are {}", names.join(", ")) };
-            return Err(CommandError::invalid(format!("there is no consumer `{name}` that stays; {known}")));
+            let known = if names.is_empty() { "no background consumers are running".to_owned() } else { format!("the background consumers are {}", names.join(", ")) };
+            return Err(CommandError::invalid(format!("unknown background consumer `{name}`; {known}")));
         };
         let member = cluster.consumers.remove(index);
         if cluster.live.is_named_up(&member.name) == Some(true) {
             let stopped = cluster.live.stop_reader(&member.name, member.process, member.group.is_some());
             stopped.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))?;
         }
-        Ok(format!("{}  {} has ended", cluster.live.now(), member.name))
+        Ok(format!("{}  {} stopped", cluster.live.now(), member.name))
     })
 }
 
-/// Lets the consumers read on for a moment, and tells what happened to them. `news`: what happened during the command.
+/// Runs the background consumers briefly and returns a report of their activity. `news` contains the events that occurred during
+/// the command.
 pub(super) fn follow(cluster: &mut PromptCluster, mut news: Vec<Event>) -> String {
     if cluster.consumers.is_empty() {
         return String::new();
@@ -157,12 +160,12 @@ pub(super) fn follow(cluster: &mut PromptCluster, mut news: Vec<Event>) -> Strin
                 let from = ReadFrom { topic: &topic, partition: poll.partition, timestamp_type: "CreateTime" };
                 for record in &poll.records {
                     write!(text, "{name}  {}", formatter.format(&mut cluster.live, &from, record))
-                        .expect("a String takes every text");
+                        .expect("writing to a `String` cannot fail");
                 }
             }
             _ => {
                 let words = event.text(cluster.live.names(), &[]).words;
-                writeln!(text, "{name}  {words} ({})", event.at).expect("a String takes every text");
+                writeln!(text, "{name}  {words} ({})", event.at).expect("writing to a `String` cannot fail");
             }
         }
     }
@@ -189,25 +192,25 @@ mod tests {
         let taken = last(&mut session, &["crash c1", "wait 1m"]);
         assert!(taken.contains("c2  is assigned t-0, t-1"), "{taken}");
         let status = last(&mut session, &["status"]);
-        assert!(status.contains("c1  down, reads t in the group g") && status.contains("c2  up"), "{status}");
-        assert!(last(&mut session, &["stop c2"]).contains("c2 has ended"));
+        assert!(status.contains("c1  down, consuming t in group g") && status.contains("c2  up"), "{status}");
+        assert!(last(&mut session, &["stop c2"]).contains("c2 stopped"));
     }
 
     #[test]
     fn a_wrong_start_says_what_is_missing_and_changes_nothing() {
         let mut session = PromptSession::new(1);
         for (line, answer) in [
-            ("start consumer", "there is no topic yet"),
+            ("start consumer", "no topic exists yet"),
             ("start", "usage"),
-            ("stop c1", "none was started"),
-            ("topics list &", "only a consumer can stay"),
+            ("stop c1", "no background consumers are running"),
+            ("topics list &", "only consumers accept &"),
             ("kafka-console-consumer.sh --topic t --max-messages 1 &", "--max-messages"),
         ] {
             let reply = session.execute(line);
             assert!(reply.is_error && reply.text.contains(answer), "{line}: {}", reply.text);
         }
         last(&mut session, &["topics create t", "topics create u"]);
-        assert!(last(&mut session, &["start consumer"]).contains("there are t, u"));
+        assert!(last(&mut session, &["start consumer"]).contains("the topics are t, u"));
         last(&mut session, &["consume t"]);
         assert!(last(&mut session, &["start consumer c1 t"]).contains("`c2` is free"));
     }
@@ -216,7 +219,7 @@ mod tests {
     fn a_command_that_took_long_says_why_and_the_quickstart_needs_no_server() {
         let mut session = PromptSession::new(1);
         let slow = last(&mut session, &["topics create t --replication-factor 3", "cut b1 b2", "produce t --acks all x"]);
-        assert!(slow.contains(" s: b") && slow.contains("until the ISR had shrunk to"), "{slow}");
+        assert!(slow.contains(" s: b") && slow.contains("until the ISR shrank to"), "{slow}");
         for line in
             ["bin/kafka-server-start.sh config/server.properties", "KAFKA_CLUSTER_ID=\"$(bin/kafka-storage.sh random-uuid)\""]
         {

@@ -1,18 +1,21 @@
-//! The prompt: a simulated cluster that is driven by lines of text, in the prompt's own words or as Kafka's command lines.
+//! The shell, which controls a simulated cluster through lines of text. A line is either one of the shell's own commands or a call
+//! to one of Kafka's command-line tools.
 //!
-//! [`PromptSession::execute`] takes a line and returns a [`LineReply`]. The module knows no terminal: `tribunal shell` reads lines from a
-//! terminal or a pipe and prints the replies, and a server or a test can do the same. For a terminal there are also the text before
-//! a line ([`PromptSession::prompt`]), completion ([`PromptSession::completer`]) and interruption ([`PromptSession::interrupt_flag`]).
+//! [`PromptSession::execute`] takes a line and returns a [`LineReply`]. This module does no terminal I/O. `tribunal shell` reads
+//! lines from a terminal or a pipe and prints the replies, and a server or a test can do the same. For interactive use, the session
+//! also provides a prompt string ([`PromptSession::prompt`]), tab completion ([`PromptSession::completer`]) and interruption
+//! ([`PromptSession::interrupt_flag`]).
 //!
-//! * `commands`: the table of all commands. The reader, `help`, `--help` and completion use it: a new command is one row there and
-//!   one function that turns its options into an [`commands::Action`].
-//! * `topics`, `produce`, `consume`, `groups`, `group_offsets`, `log_offsets`, `configs`, `faults`, `save`: the commands. A file has the
-//!   prompt's own command, Kafka's tool for the same, and what both do.
-//! * `members`: consumers that stay between commands; `delays`: why a command took long.
-//! * `cluster`: what the commands work on; `admin`: requests to it, and their responses; `error`: why a command failed.
-//! * `words`, `options`, `client_config`, `times`: the parts of a line. `record_lines`, `formatter`: records as lines of text.
+//! * `commands` contains the table of all commands, which the parser, `help`, `--help` and tab completion share. To add a command,
+//!   add one row to the table and one function that converts its options into a [`commands::LineAction`].
+//! * `topics`, `produce`, `consume`, `groups`, `group_offsets`, `log_offsets`, `configs`, `faults` and `save` implement the
+//!   commands. Each file contains the shell's own command, the equivalent Kafka tool and their shared logic.
+//! * `members` runs background consumers, and `delays` explains why a command was slow.
+//! * `cluster` holds the state that commands operate on, `admin` sends admin requests, and `error` defines the error type.
+//! * `words`, `options`, `client_config` and `times` parse the parts of a line. `record_lines` and `formatter` convert between
+//!   records and lines of text.
 //!
-//! Invariant: the same lines with the same seed give the same replies, and a line that cannot be read changes nothing.
+//! Invariant: the same lines with the same seed produce the same replies, and a line that cannot be parsed changes nothing.
 
 mod admin;
 mod client_config;

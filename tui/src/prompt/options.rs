@@ -1,26 +1,26 @@
-//! The options of a line: which ones a command has, and which were given.
+//! Declares the options that a command accepts, and parses the options on a command line.
 
 use tribunal::config::nearest;
 
 use super::error::CommandError;
 
-/// Options with the address of a cluster. They have no effect: the only cluster is the simulated one.
+/// The options that specify a cluster's address. These options have no effect, because the shell always uses the simulated cluster.
 const ADDRESSES: [&str; 2] = ["bootstrap-server", "bootstrap-controller"];
 
-/// The options that a command has: lists of names, separated by spaces.
+/// The options that a command accepts. Each field is a space-separated list of option names.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AllowedOptions {
-    /// With a value, at most once.
+    /// Options that require a value and can appear at most once.
     pub(super) valued: &'static str,
-    /// With a value, any number of times.
+    /// Options that require a value and can be repeated.
     pub(super) repeated: &'static str,
-    /// With or without a value.
+    /// Options whose value is optional.
     pub(super) optional: &'static str,
-    /// Without a value.
+    /// Options that take no value.
     pub(super) bare: &'static str,
-    /// Options of Kafka's tool that have no effect here; with a value.
+    /// Options of Kafka's tool that require a value and are accepted but ignored.
     pub(super) ignored: &'static str,
-    /// Options of Kafka's tool that are rejected here.
+    /// Options of Kafka's tool that the shell rejects as unsupported.
     pub(super) unsupported: &'static str,
 }
 
@@ -34,27 +34,27 @@ enum ValueRule {
 impl AllowedOptions {
     pub(super) const NONE: Self = Self { valued: "", repeated: "", optional: "", bare: "", ignored: "", unsupported: "" };
 
-    /// Each option as it is written, for `--help`.
+    /// Returns the usage string of each option, for `--help`.
     pub(super) fn usages(&self) -> Vec<String> {
         let usages = |names: &str, value: &str| names.split_whitespace().map(|name| format!("--{name}{value}")).collect::<Vec<_>>();
         let Self { bare, valued, repeated, optional, .. } = self;
         [usages(bare, ""), usages(valued, " VALUE"), usages(repeated, " VALUE"), usages(optional, " [VALUE]")].concat()
     }
 
-    /// The options that have an effect.
+    /// Returns the options that have an effect.
     pub(super) fn effective(&self) -> impl Iterator<Item = &'static str> + use<> {
         [self.bare, self.valued, self.repeated, self.optional].into_iter().flat_map(str::split_whitespace)
     }
 
-    /// The options that are accepted and have no effect.
+    /// Returns the options that are accepted but ignored.
     pub(super) fn without_effect(&self) -> impl Iterator<Item = &'static str> + use<> {
         ADDRESSES.into_iter().chain(self.ignored.split_whitespace())
     }
 
-    /// Finds an option by its name, or by the beginning of it if that is unique, as Kafka's tools do.
+    /// Finds an option by its name or by an unambiguous prefix, as Kafka's tools do.
     fn find(&self, name: &str) -> Result<&'static str, CommandError> {
         let all = || self.effective().chain(self.without_effect()).chain(self.unsupported.split_whitespace());
-        // First, because a whole name may be the beginning of another: `--topic` and `--topic-partitions`.
+        // Try an exact match first, because one name can be a prefix of another, as with `--topic` and `--topic-partitions`.
         if let Some(exact) = all().find(|known| *known == name) {
             return Ok(exact);
         }
@@ -68,8 +68,8 @@ impl AllowedOptions {
 
     fn unknown(&self, name: &str) -> CommandError {
         let hint = match nearest(name, self.effective()) {
-            // Guides for older releases have these.
-            _ if ["zookeeper", "broker-list"].contains(&name) => "since Kafka 4.0 a tool connects by --bootstrap-server".to_owned(),
+            // Tutorials for older Kafka releases use these options.
+            _ if ["zookeeper", "broker-list"].contains(&name) => "since Kafka 4.0, use --bootstrap-server instead".to_owned(),
             Some(near) => format!("did you mean --{near}?"),
             None if self.effective().next().is_none() => "this command has no options".to_owned(),
             None => format!("the options are {}", dashed(self.effective())),
@@ -88,12 +88,12 @@ impl AllowedOptions {
     }
 }
 
-/// The words of a line after the command.
+/// The parsed arguments that follow the command name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Options {
-    /// The words that belong to no option.
+    /// The positional arguments.
     pub(super) words: Vec<String>,
-    /// For the user: what has no effect here.
+    /// Notes for the user about options that have no effect in the simulator.
     pub(super) notes: Vec<String>,
     /// Whether the line ends with `&`.
     pub(super) in_background: bool,
@@ -101,7 +101,8 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// Errors: an option is unknown, unsupported, without its value, or given too often.
+    /// Parses the arguments. Returns an error if an option is unknown, unsupported, missing its value or repeated when it must not
+    /// be.
     pub(super) fn read(words: &[String], allowed: &AllowedOptions) -> Result<Self, CommandError> {
         let background = words.strip_suffix(&["&".to_owned()]);
         let mut options = Self { in_background: background.is_some(), ..Self::default() };
@@ -117,12 +118,13 @@ impl Options {
             };
             let name = allowed.find(name)?;
             if has_name(allowed.unsupported, name) {
-                return Err(CommandError::invalid(format!("--{name} is an option of Kafka's tool, but not supported here")));
+                return Err(CommandError::invalid(format!("Kafka's option --{name} is not supported by the simulator")));
             }
             let value = match allowed.value_rule(name) {
                 ValueRule::None => Some(String::new()),
                 ValueRule::Optional => {
-                    // A word with a dash is the next option and not the value, as for the parser of Kafka's tools (joptsimple).
+                    // As in joptsimple, the parser that Kafka's tools use, a word that starts with a dash is the next option and
+                    // not a value.
                     Some(inline.or_else(|| rest.next_if(|next| !next.starts_with('-')).cloned()).unwrap_or_default())
                 }
                 ValueRule::Required => inline.or_else(|| rest.next().cloned()),
@@ -135,12 +137,12 @@ impl Options {
 
     fn add(&mut self, name: &'static str, value: String, allowed: &AllowedOptions) -> Result<(), CommandError> {
         if ADDRESSES.contains(&name) {
-            let note = format!("--{name} has no effect here: the cluster is in this process");
+            let note = format!("--{name} has no effect because the cluster runs in this process");
             if !self.notes.contains(&note) {
                 self.notes.push(note);
             }
         } else if has_name(allowed.ignored, name) {
-            self.notes.push(format!("--{name} has no effect here"));
+            self.notes.push(format!("--{name} has no effect in the simulator"));
         } else if self.has(name) && allowed.value_rule(name) != ValueRule::None && !has_name(allowed.repeated, name) {
             let wrong = format!("Found multiple arguments for option {name}, but you asked for only one");
             return Err(CommandError::invalid(wrong));
@@ -150,20 +152,20 @@ impl Options {
         Ok(())
     }
 
-    /// The words that belong to no option, for patterns.
+    /// Returns the positional arguments as string slices, for pattern matching.
     pub(super) fn words(&self) -> Vec<&str> {
         self.words.iter().map(String::as_str).collect()
     }
 
-    /// Rejects the options without an effect on `command`, which is one of several with the same first word.
+    /// Rejects every option that is not in `accepted`. Subcommands use this method because they share one list of options.
     pub(super) fn accept_only(&self, command: &str, accepted: &[&str]) -> Result<(), CommandError> {
         match self.given.iter().find(|(name, _)| !accepted.contains(&name.as_str())) {
-            Some((name, _)) => Err(CommandError::invalid(format!("--{name} has no effect on `{command}`"))),
+            Some((name, _)) => Err(CommandError::invalid(format!("`{command}` does not accept --{name}"))),
             None => Ok(()),
         }
     }
 
-    /// Rejects the options `others` if `given` is given.
+    /// Rejects the options in `others` if the option `given` is present.
     pub(super) fn reject_with(&self, given: &str, others: &[&str]) -> Result<(), CommandError> {
         match others.iter().find(|other| self.has(other)) {
             Some(other) if self.has(given) => {
@@ -177,12 +179,12 @@ impl Options {
         self.get(name).is_some()
     }
 
-    /// The value of an option, the last one if it is repeated.
+    /// Returns an option's value. If the option is repeated, the last value wins.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
         self.given.iter().rfind(|(given, _)| given == name).map(|(_, value)| value.as_str())
     }
 
-    /// All values of an option.
+    /// Returns all values of an option.
     pub(super) fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.given.iter().filter(move |(given, _)| given == name).map(|(_, value)| value.as_str())
     }
@@ -191,12 +193,12 @@ impl Options {
         self.get(name).ok_or_else(|| CommandError::invalid(format!("Missing required argument \"[{name}]\"")))
     }
 
-    /// The value of an option as a whole number. Errors: it is not one, or out of the range of `T`.
+    /// Parses an option's value as an integer. Returns an error if the value is not an integer or is out of range for `T`.
     pub(super) fn number<T: std::str::FromStr>(&self, name: &str) -> Result<Option<T>, CommandError> {
         let Some(value) = self.get(name) else { return Ok(None) };
         let digits = value.trim_start_matches('-');
         let is_number = !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit());
-        let why = if is_number { "it is out of range" } else { "it is not a whole number" };
+        let why = if is_number { "the value is out of range" } else { "expected an integer" };
         let wrong = |_| CommandError::invalid(format!("Cannot parse argument '{value}' of option {name}: {why}"));
         value.parse().map(Some).map_err(wrong)
     }
@@ -210,12 +212,12 @@ fn dashed(names: impl Iterator<Item = &'static str>) -> String {
     names.map(|name| format!("--{name}")).collect::<Vec<_>>().join(", ")
 }
 
-/// `1 line`, `2 lines`.
+/// Formats a count with its noun, such as `1 line` or `2 lines`.
 pub(super) fn counted(count: usize, thing: &str) -> String {
     format!("{count} {thing}{}", if count == 1 { "" } else { "s" })
 }
 
-/// Reads `a=b,c=[d,e]`, as `--add-config` of Kafka's tool.
+/// Parses `a=b,c=[d,e]`, which is the format of Kafka's `--add-config` option.
 pub(super) fn pairs(text: &str) -> Result<Vec<(String, String)>, CommandError> {
     let pair = |part: &str| {
         let (key, value) = part.split_once('=').ok_or_else(|| {
@@ -231,14 +233,14 @@ fn without_brackets(value: &str) -> &str {
     value.strip_prefix('[').and_then(|value| value.strip_suffix(']')).unwrap_or(value)
 }
 
-/// Reads one pair, whose value may have commas: `cleanup.policy=compact,delete`.
+/// Parses one pair whose value can contain commas, such as `cleanup.policy=compact,delete`.
 pub(super) fn one_pair(text: &str) -> Result<(String, String), CommandError> {
     let pair = text.split_once('=').filter(|(key, _)| !key.trim().is_empty());
     let wrong = || CommandError::invalid(format!("`{text}` is not of the form KEY=VALUE"));
     pair.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())).ok_or_else(wrong)
 }
 
-/// Reads `a=b,c=d`. A part without `=` belongs to the value before it: `cleanup.policy=compact,delete`.
+/// Parses `a=b,c=d`. A part without `=` continues the previous value, as in `cleanup.policy=compact,delete`.
 pub(super) fn loose_pairs(text: &str) -> Result<Vec<(String, String)>, CommandError> {
     let mut joined: Vec<String> = Vec::new();
     for part in split_list(text) {
@@ -251,7 +253,7 @@ pub(super) fn loose_pairs(text: &str) -> Result<Vec<(String, String)>, CommandEr
     Ok(pairs.into_iter().map(|(key, value)| (key, without_brackets(&value).to_owned())).collect())
 }
 
-/// Splits a list at its commas, except within brackets. Leaves out empty parts.
+/// Splits a list at the commas that are outside brackets, and omits empty parts.
 pub(super) fn split_list(text: &str) -> Vec<&str> {
     let mut depth = 0_i32;
     let is_separator = move |letter: char| {
@@ -291,7 +293,7 @@ mod tests {
         assert!(read(&["--topik", "x"]).is_err_and(|error| error.to_string().contains("--topic")));
         assert!(read(&["--topic"]).is_err());
         assert!(read(&["--zookeeper", "x"]).is_err_and(|error| error.to_string().contains("not a recognized option")));
-        assert!(read(&["--include", "x"]).is_err_and(|error| error.to_string().contains("not supported here")));
+        assert!(read(&["--include", "x"]).is_err_and(|error| error.to_string().contains("not supported by the simulator")));
     }
 
     #[test]

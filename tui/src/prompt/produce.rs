@@ -1,6 +1,7 @@
-//! `produce` and `kafka-console-producer.sh`: sends one record, or the lines that follow.
+//! `produce` and `kafka-console-producer.sh`: sends one record, or one record for each following input line.
 //!
-//! Kafka differs: the console producer waits for each record, and so does not batch (`linger.ms`, there a second by default).
+//! Kafka differs: the shell's console producer waits for each record's result, so it does not batch. Kafka's console producer
+//! batches records, with a default `linger.ms` of one second.
 
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
@@ -20,7 +21,7 @@ pub(super) const OPTIONS: AllowedOptions =
 
 pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     let headers = options.all("header").map(loose_pairs).collect::<Result<Vec<_>, _>>()?.concat();
-    // A transactional producer has acks=all.
+    // A transactional producer always uses acks=all.
     options.reject_with("transactional-id", &["acks"])?;
     let config = match options.get("transactional-id") {
         Some(id) => transactions::producer_config(id),
@@ -29,11 +30,11 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     let partition = options.number("partition")?;
     let (topic, value) = match (options.words().as_slice(), options.has("tombstone")) {
         ([topic], true) => ((*topic).to_owned(), None),
-        // A value without quotes is several words.
+        // An unquoted value can consist of several words.
         ([topic, value @ ..], false) if !value.is_empty() => ((*topic).to_owned(), Some(value.join(" "))),
         ([topic], false) => {
             if let Some(option) = ["key", "partition", "header"].into_iter().find(|option| options.has(option)) {
-                return Err(CommandError::invalid(format!("--{option} is for a single record: its value is missing")));
+                return Err(CommandError::invalid(format!("--{option} applies to a single record, so the record's value is required")));
             }
             return Ok(LineAction::SendLines(LineProducer { topic: (*topic).to_owned(), config, ..LineProducer::default() }));
         }
@@ -58,7 +59,8 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     unsupported: "reader-config",
 };
 
-/// The options that set a key of the producer. The third value is the tool's default, where it differs from the producer's.
+/// The options that set a producer configuration key. The third element is the tool's default, if it differs from the producer's
+/// default.
 const OPTION_KEYS: [(&str, &str, Option<&str>); 10] = [
     ("request-required-acks", "acks", None),
     ("request-timeout-ms", "request.timeout.ms", Some("1500")),
@@ -72,7 +74,7 @@ const OPTION_KEYS: [(&str, &str, Option<&str>); 10] = [
     ("timeout", "linger.ms", None),
 ];
 
-/// Options with an old and a new name, of which only one may be given. Kafka 5 removes the old ones.
+/// The renamed options. A command can use either the old name or the new name, but not both. Kafka 5 removes the old names.
 const RENAMED: [[&str; 2]; 3] =
     [["reader-property", "property"], ["command-property", "producer-property"], ["command-config", "producer.config"]];
 
@@ -97,7 +99,7 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     };
     properties.note_unused(options);
     if options.has("sync") {
-        options.notes.push("--sync has no effect here: the producer always waits for each record".to_owned());
+        options.notes.push("--sync has no effect because the shell's producer always waits for each record".to_owned());
     }
     if let Some(class) = options.get("line-reader").filter(|class| *class != "org.apache.kafka.tools.LineMessageReader") {
         return Err(CommandError::invalid(format!("ClassNotFoundException: {class}")));
@@ -107,7 +109,7 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     for (option, key, default) in OPTION_KEYS {
         match (options.get(option), default) {
             (Some(value), _) => config.set(key, value),
-            // The tool's own default gives way to a key from a file or a property.
+            // A value from a file or a property overrides the tool's default.
             (None, Some(value)) if !config.has(key) => config.set(key, value),
             (None, _) => {}
         }
@@ -118,16 +120,16 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     let config = config.checked(options)?;
     if config.iter().any(|(key, _)| key == "transactional.id") {
         let wrong = "Cannot perform a 'send' before completing a call to initTransactions when transactions are enabled.";
-        return Err(CommandError::invalid(format!("{wrong} (`produce TOPIC --transactional-id ID` makes that call)")));
+        return Err(CommandError::invalid(format!("{wrong} (use `produce TOPIC --transactional-id ID`, which calls initTransactions)")));
     }
     Ok(LineProducer { topic, format, config, stops_at_error: true })
 }
 
 /// A record that was stored.
 pub(super) struct StoredRecord {
-    /// `orders-0 at offset 3`
+    /// The record's location, such as `orders-0 at offset 3`.
     pub(super) place: String,
-    /// The topic was created for the record.
+    /// A note that is present if the topic was created automatically for this record.
     pub(super) note: Option<String>,
 }
 
@@ -138,14 +140,14 @@ pub(super) fn send(
     config: &[(String, String)],
 ) -> Result<StoredRecord, CommandError> {
     let topic = &record.topic;
-    // Even a failed command leaves a producer that asks for the topic's metadata.
+    // Even a failed command leaves behind a producer that requests the topic's metadata.
     remember(&mut cluster.produced, topic);
     admin::check_topic_name(topic)?;
     let is_known = cluster.topics.contains(topic);
     let live = &mut cluster.live;
     let exists = is_known || topic_exists(live, topic)?;
     if let Some(partition) = record.partition {
-        // The brokers create a topic with `num.partitions`, which is 1 here.
+        // The brokers create a topic with `num.partitions` partitions, which is 1 in this cluster.
         let count = if exists { admin::topic(live, topic)?.partitions.len() } else { 1 };
         if usize::try_from(partition).is_ok_and(|partition| partition >= count) {
             return Err(CommandError::from_code(ErrorCode::UnknownTopicOrPartition, &format!("{topic}-{partition}")));
@@ -164,15 +166,16 @@ pub(super) fn send(
     let sent = live.send_with(topic, config, &text);
     let place = match sent.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))? {
         Sent::Acknowledged(at, Some(offset)) => format!("{topic}-{} at offset {offset}", at.partition.0),
-        Sent::Acknowledged(at, None) => format!("{topic}-{}, at an unknown offset: acks=0 has no response", at.partition.0),
-        // The request was sent and not answered: a broker may have stored the record all the same.
+        Sent::Acknowledged(at, None) => format!("{topic}-{} at an unknown offset (with acks=0, the broker sends no response)", at.partition.0),
+        // The request was sent but no response arrived, so a broker may still have stored the record.
         Sent::Unknown(code) => {
             let why = CommandError::from_code(code, topic).to_string().trim_start_matches("ERROR ").to_owned();
-            return Err(CommandError::new(code, format!("it is unknown whether the record is stored ({why})")));
+            return Err(CommandError::new(code, format!("the record may or may not have been stored ({why})")));
         }
         Sent::Refused(code @ ErrorCode::RequestTimedOut) => {
             let wrong = format!(
-                "the record was not sent in time: {topic} has no leader that can be reached, or earlier records still wait for in-sync replicas"
+                "the record timed out before it was sent: either {topic} has no reachable leader, or earlier records are \
+                 still waiting for in-sync replicas"
             );
             return Err(CommandError::new(code, wrong));
         }
@@ -188,7 +191,8 @@ pub(super) fn send(
     Ok(StoredRecord { place, note })
 }
 
-/// Whether a topic exists. Errors: it does not, and has a name like a partition (`orders-0`), which is likely a mistake.
+/// Returns whether a topic exists. Returns an error if the topic does not exist and its name looks like a partition (`orders-0`),
+/// which is probably a user error.
 pub(super) fn topic_exists(live: &mut Live, topic: &str) -> Result<bool, CommandError> {
     let is_partition = topic.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
     match admin::topic(live, topic) {
@@ -201,9 +205,9 @@ pub(super) fn topic_exists(live: &mut Live, topic: &str) -> Result<bool, Command
 fn creation_note(live: &mut Live, topic: &str) -> String {
     let size = admin::topic(live, topic).map(|created| {
         let replicas = created.partitions.first().map_or(0, |partition| partition.replicas.len());
-        format!(" with {} of {}", counted(created.partitions.len(), "partition"), counted(replicas, "replica"))
+        format!(" with {} and {}", counted(created.partitions.len(), "partition"), counted(replicas, "replica"))
     });
-    format!("note: there was no topic {topic}; the brokers created it{} (auto.create.topics.enable)", size.unwrap_or_default())
+    format!("note: topic {topic} did not exist, so the brokers created it{} (auto.create.topics.enable)", size.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -1,8 +1,8 @@
-//! The lines after a producer command: records, until an empty line, a line that calls a Kafka tool, or the delimiter of a
-//! here-document (`<<EOF`).
+//! Parses the lines after a producer command as records. The input ends at an empty line, at a line that invokes a Kafka tool, or
+//! at the delimiter of a here-document (`<<EOF`).
 //!
-//! Invariant: the input of a producer never runs as commands. If the producer was rejected, or has stopped at an invalid line, the
-//! rest of its input is skipped.
+//! Invariant: a producer's input is never executed as commands. If the producer command was rejected or stopped at an invalid line,
+//! the rest of its input is skipped.
 
 use super::commands;
 use super::error::CommandError;
@@ -13,41 +13,42 @@ use super::options::counted;
 pub(super) struct ProducerRecord {
     pub(super) topic: String,
     pub(super) key: Option<String>,
-    /// `None`: a tombstone.
+    /// The record's value, or `None` for a tombstone.
     pub(super) value: Option<String>,
     pub(super) partition: Option<u32>,
     pub(super) headers: Vec<(String, String)>,
 }
 
-/// How a line is split into headers, key and value. Source: Kafka's `LineMessageReader`.
+/// The rules for splitting a line into headers, a key and a value, based on Kafka's `LineMessageReader`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LineFormat {
-    /// `None`: a line has no headers.
+    /// The header format, or `None` if lines have no headers.
     pub(super) headers: Option<HeaderFormat>,
-    /// The separator between key and value; `None`: a line has no key.
+    /// The separator between the key and the value, or `None` if lines have no key.
     pub(super) key_separator: Option<String>,
-    /// The text that stands for null.
+    /// The text that represents a null key, value or header list.
     pub(super) null_marker: Option<String>,
-    /// Whether a line without a separator is accepted, as one without that part.
+    /// Whether to accept a line with a missing separator by treating that part as absent.
     pub(super) ignore_error: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct HeaderFormat {
-    /// Between the headers and the rest of the line.
+    /// The separator between the headers and the rest of the line.
     pub(super) delimiter: String,
-    /// Between two headers.
+    /// The separator between two headers.
     pub(super) separator: String,
-    /// Between the key and the value of a header.
+    /// The separator between a header's key and its value.
     pub(super) key_separator: String,
 }
 
 impl LineFormat {
-    /// Reads a record from line `number` (from 1). Errors: a separator is missing.
+    /// Parses a line as a record. `number` is the 1-based line number for error messages. Returns an error if a separator is
+    /// missing.
     fn read(&self, topic: &str, line: &str, number: usize) -> Result<ProducerRecord, CommandError> {
         let missing = |name: &str, separator: &str| {
             let separator = separator.escape_debug();
-            CommandError::invalid(format!("No {name} found on line number {number}: '{line}' (it is `{separator}` here)"))
+            CommandError::invalid(format!("No {name} found on line number {number}: '{line}' (expected `{separator}`)"))
         };
         let delimiter = self.headers.as_ref().map(|format| format.delimiter.as_str());
         let (headers, rest) = self.split(line, delimiter).map_err(|delimiter| missing("headers delimiter", delimiter))?;
@@ -67,7 +68,8 @@ impl LineFormat {
         })
     }
 
-    /// Splits off the part before a separator, if the format has that part. Errors: the separator, which is missing.
+    /// Splits off the part before `separator`, if the format has that part. If the line does not contain the separator, returns the
+    /// separator as the error.
     fn split<'l, 's>(&self, line: &'l str, separator: Option<&'s str>) -> Result<(Option<&'l str>, &'l str), &'s str> {
         let Some(separator) = separator else { return Ok((None, line)) };
         match line.split_once(separator) {
@@ -82,7 +84,7 @@ impl HeaderFormat {
     fn read(&self, headers: &str) -> Result<Vec<(String, String)>, CommandError> {
         let header = |pair: &str| match pair.split_once(self.key_separator.as_str()) {
             Some((key, value)) => Ok((key.to_owned(), value.to_owned())),
-            None => Err(CommandError::invalid(format!("there is no `{}` in the header `{pair}`", self.key_separator))),
+            None => Err(CommandError::invalid(format!("missing `{}` in the header `{pair}`", self.key_separator))),
         };
         headers.split(self.separator.as_str()).map(header).collect()
     }
@@ -93,17 +95,17 @@ impl HeaderFormat {
 pub(super) struct LineProducer {
     pub(super) topic: String,
     pub(super) format: LineFormat,
-    /// Keys and values for the producer.
+    /// The producer's configuration.
     pub(super) config: Vec<(String, String)>,
-    /// Whether it stops at the first invalid line, as Kafka's console producer does.
+    /// Whether the producer stops at the first invalid line, as Kafka's console producer does.
     pub(super) stops_at_error: bool,
 }
 
-/// The state of the input of a producer.
+/// The parsing state for a producer's input lines.
 #[derive(Debug)]
 pub(super) struct ProducerInput {
     producer: Option<LineProducer>,
-    /// Whether the lines are only skipped: the producer was rejected, or has stopped.
+    /// Whether lines are being skipped because the producer was rejected or has stopped.
     is_skipping: bool,
     /// The delimiter of a here-document.
     delimiter: Option<String>,
@@ -112,24 +114,24 @@ pub(super) struct ProducerInput {
     skipped: usize,
 }
 
-/// What a line of the input is.
+/// The meaning of one input line.
 pub(super) enum InputLine {
     Record(ProducerRecord),
     Invalid(CommandError),
     Skipped,
     /// The end of the input.
     End,
-    /// The end of the input, and a command.
+    /// A command, which also ends the input.
     Command,
 }
 
 impl ProducerInput {
-    /// The input of a producer, or, without one, lines to skip.
+    /// Creates the input state for a producer. If `producer` is `None`, all lines are skipped.
     pub(super) fn new(producer: Option<LineProducer>, delimiter: Option<String>) -> Self {
         Self { is_skipping: producer.is_none(), producer, delimiter, lines: 0, sent: 0, skipped: 0 }
     }
 
-    /// Whether lines are skipped until the end of what was pasted or piped.
+    /// Returns whether lines are skipped until the end of the pasted or piped input.
     pub(super) fn skips_to_end(&self) -> bool {
         self.is_skipping && self.delimiter.is_none()
     }
@@ -142,9 +144,10 @@ impl ProducerInput {
         match &self.delimiter {
             // `<<-` removes leading tabs.
             Some(delimiter) if line.trim_start_matches('\t') == delimiter => return InputLine::End,
-            // Kafka's console producer sends an empty line as a record and ends with Ctrl-D, which a script does not have.
+            // Kafka's console producer sends an empty line as a record and exits on Ctrl-D. A script cannot contain Ctrl-D, so an
+            // empty line ends the input instead.
             None if line.is_empty() => return InputLine::End,
-            // Guides call the next tool after Ctrl-C or Ctrl-D, which a script does not have.
+            // Tutorials run the next tool after Ctrl-C or Ctrl-D, which a script cannot contain.
             None if commands::find_tool(line).is_some() => return InputLine::Command,
             _ => {}
         }
@@ -153,7 +156,7 @@ impl ProducerInput {
             self.skipped += 1;
             return InputLine::Skipped;
         };
-        // Guides show the prompt of the console producer before its lines.
+        // Lines that are copied from tutorials often start with the console producer's prompt.
         let text = if self.delimiter.is_none() { line.strip_prefix('>').unwrap_or(line) } else { line };
         match producer.format.read(&producer.topic, text, self.lines) {
             Ok(record) => InputLine::Record(record),
@@ -165,12 +168,12 @@ impl ProducerInput {
         }
     }
 
-    /// Skips the lines that are left.
+    /// Skips all remaining lines.
     pub(super) fn stop_producer(&mut self) {
         self.is_skipping = true;
     }
 
-    /// Counts a line that cannot be read as text.
+    /// Counts a line that is not valid text as skipped.
     pub(super) fn skip_line(&mut self) {
         self.lines += 1;
         self.skipped += 1;
@@ -181,7 +184,7 @@ impl ProducerInput {
         *count += 1;
     }
 
-    /// `2 records sent to orders, 1 line not sent`
+    /// Returns a summary such as `2 records sent to orders, 1 line not sent`.
     pub(super) fn summary(&self) -> String {
         let sent = self.producer.as_ref().map(|to| format!("{} sent to {}", counted(self.sent, "record"), to.topic));
         let skipped = (self.skipped > 0).then(|| format!("{} not sent", counted(self.skipped, "line")));

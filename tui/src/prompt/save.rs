@@ -9,25 +9,26 @@ use super::cluster::PromptCluster;
 use super::error::CommandError;
 use crate::files::replace;
 
-/// Writes the session, and notes the guarantees that it breaks.
+/// Saves the session and reports any guarantees that it violates.
 pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, CommandError> {
     let name = file.display();
     if let Some(saved) = cluster.live.save_trace(file) {
         let is_whole = saved.map_err(CommandError::invalid)?;
-        let note = if is_whole { "" } else { "\nnote: it has the beginning only, since a longer trace could not be opened" };
-        return Ok(format!("{name} holds the session with its applications: tribunal watch {name}, tribunal check {name}{note}"));
+        let note = if is_whole { "" } else { "\nnote: only the beginning of the session was saved, because a longer trace would be too large to open" };
+        return Ok(format!("Saved the session and its external clients to {name}. Open it with `tribunal watch {name}` or `tribunal \
+         check {name}`.{note}"));
     }
-    // Checked first, so that the file never has a text that cannot be read.
+    // Parse the scenario before writing it, so that the saved file is always valid.
     let scenario = cluster.scenario()?;
-    let wrong = |error: io::Error| CommandError::invalid(format!("{name} cannot be written and is unchanged: {error}"));
+    let wrong = |error: io::Error| CommandError::invalid(format!("cannot write {name}, so the file is unchanged: {error}"));
     replace(file, &cluster.live.save()).map_err(wrong)?;
     let outcome = Trial::of(&scenario).keep_trace(false).run(scenario.seed);
     let broken: Vec<&str> = trial::failures(&scenario, &outcome.checks).map(|result| result.name).collect();
-    // The file is written: an interrupt during the checks must not report a failure.
+    // The file has already been written, so an interrupt during the checks must not be reported as a failure.
     cluster.take_interrupt();
-    let saved = format!("{name} holds the session: tribunal run {name}, tribunal watch {name}");
+    let saved = format!("Saved the session to {name}. Replay it with `tribunal run {name}` or `tribunal watch {name}`.");
     if broken.is_empty() {
         return Ok(saved);
     }
-    Ok(format!("{saved}\nnote: it breaks {}, so that run ends in NOT MET and exit code 1", broken.join(", ")))
+    Ok(format!("{saved}\nnote: the session violates {}, so its run will report FAILED and exit with code 1", broken.join(", ")))
 }

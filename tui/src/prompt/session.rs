@@ -1,6 +1,6 @@
-//! A session: takes one line after the other, and says what each did.
+//! A shell session, which executes one line at a time and returns each line's output.
 //!
-//! Invariant: no line ends the session but `quit`.
+//! Invariant: only `quit` ends the session.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -15,28 +15,28 @@ use super::faults::SERVER_TIME_MAX;
 use super::record_lines::{InputLine, ProducerInput};
 use super::{delays, members, produce, words};
 
-/// A simulated cluster of three brokers and a controller, which runs commands.
+/// A session that runs commands against a simulated cluster of three brokers and one controller.
 pub struct PromptSession {
     cluster: PromptCluster,
-    /// The lines that follow belong to a producer.
+    /// The producer that receives the following lines, if any.
     input: Option<ProducerInput>,
-    /// The lines before this one that ended with a backslash.
+    /// The text of the preceding lines that ended with a backslash.
     continued: String,
 }
 
-/// What a line did.
+/// The result of executing a line.
 pub struct LineReply {
-    /// The output, without a line end. May be empty.
+    /// The output, which has no trailing newline and may be empty.
     pub text: String,
-    /// Whether the line was rejected, or a part of its command failed.
+    /// Whether the line was rejected or any part of its command failed.
     pub is_error: bool,
     pub next: AfterLine,
 }
 
-/// What the caller has to do after a line.
+/// The action that the caller must take after a line.
 pub enum AfterLine {
     Continue,
-    /// Show the run of this scenario, which is the session so far.
+    /// Open this scenario, which reproduces the session so far, in the terminal UI.
     Watch(Box<Scenario>),
     Quit,
 }
@@ -48,70 +48,70 @@ impl LineReply {
 }
 
 impl PromptSession {
-    /// Starts a cluster. The same seed and the same lines give the same replies.
+    /// Starts a cluster. The same seed and the same lines always produce the same replies.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self { cluster: PromptCluster::new(seed), input: None, continued: String::new() }
     }
 
-    /// The prompt of a cluster that runs already.
+    /// Creates a session for a cluster that is already running.
     #[must_use]
     pub fn of(live: Live) -> Self {
         Self { cluster: PromptCluster::of(live), input: None, continued: String::new() }
     }
 
-    /// Lets a cluster with clients outside run until its gate calls (see [`Live::serve`]).
+    /// Runs a cluster that has external clients until its gate returns control (see [`Live::serve`]).
     pub fn serve(&mut self) {
         self.cluster.live.serve();
     }
 
-    /// The cluster, for what no line of the prompt does.
+    /// Returns the cluster, for operations that have no shell command.
     pub fn live_mut(&mut self) -> &mut Live {
         &mut self.cluster.live
     }
 
-    /// Whether the next line is the input of a producer, or continues one that ended with a backslash.
+    /// Returns whether the next line is a producer's input or continues a line that ended with a backslash.
     #[must_use]
     pub fn is_within_command(&self) -> bool {
         self.input.is_some() || !self.continued.is_empty()
     }
 
-    /// Whether the cluster cannot run on.
+    /// Returns whether the simulation has ended and cannot continue.
     #[must_use]
     pub fn is_over(&self) -> bool {
         self.cluster.live.is_over()
     }
 
-    /// Writes the trace of a session with applications (see [`Live::save_trace`]).
+    /// Writes the trace of a session that has external clients (see [`Live::save_trace`]).
     pub fn save_trace(&mut self, file: &std::path::Path) -> Option<Result<bool, String>> {
         self.cluster.live.save_trace(file)
     }
 
-    /// Ends the session file (see [`Live::finish_recording`]).
+    /// Finishes writing the session file (see [`Live::finish_recording`]).
     pub fn finish_recording(&mut self) -> Option<Result<Recorded, String>> {
         self.cluster.live.finish_recording()
     }
 
-    /// Why the cluster cannot run on.
+    /// Returns the reason why the simulation cannot continue.
     #[must_use]
     pub fn ending(&self) -> String {
         let failure = self.cluster.failure();
         if failure.is_empty() {
-            "the session has reached the longest time or the most events of a run".to_owned()
+            "the session has reached the maximum duration or the maximum number of events for a run".to_owned()
         } else {
             failure.trim().to_owned()
         }
     }
 
-    /// Lets a fault strike now. `keys`: those of a `[[faults]]` table of a scenario, one on each line, without `at`. Returns when it has
-    /// struck, and for a `shutdown` when the processes have ended.
+    /// Injects a fault immediately. `keys` contains the lines of a scenario's `[[faults]]` table, without `at`. Returns after the
+    /// fault has fired or, for a `shutdown`, after the processes have stopped.
     pub fn strike(&mut self, keys: &str) -> LineReply {
         match self.cluster.live.fault(keys, None) {
             Ok(struck) if struck.was_missed => {
-                LineReply { is_error: true, ..LineReply::of(&format!("there is nothing for this fault to strike: {keys}")) }
+                LineReply { is_error: true, ..LineReply::of(&format!("the fault's target matches no process: {keys}")) }
             }
             Ok(struck) => {
-                // A shutdown takes its time, and a script goes on with the next server when it is over.
+                // A shutdown takes time, and a script must not continue with the next server until the shutdown is complete.
                 if keys.lines().any(|line| line.trim_start().starts_with("shutdown")) {
                     self.cluster.live.wait_for_end(&struck.matched.concat(), SERVER_TIME_MAX);
                 }
@@ -121,16 +121,16 @@ impl PromptSession {
         }
     }
 
-    /// Runs one line, given without its line end.
+    /// Executes one line, which must not include its line terminator.
     pub fn execute(&mut self, line: &str) -> LineReply {
         let begun = self.cluster.live.now();
         let reply = self.execute_line(line);
         let news = self.cluster.live.take_news();
         let PromptCluster { live, isr, .. } = &mut self.cluster;
         let delay = delays::reason(live, isr, begun, &news);
-        // Kafka's tools print only what they print there.
+        // Do not add explanations to the output of Kafka's tools, which must match the real tools.
         let delay = if is_wait(line) || find_tool(line).is_some() { String::new() } else { delay };
-        // Within the input of a producer every line would take that moment.
+        // Do not run the background consumers during a producer's input, because that would add a delay to every line.
         let followed = if self.input.is_none() { members::follow(&mut self.cluster, news) } else { String::new() };
         let halts = self.cluster.take_halts();
         let parts = [halts.as_str(), &reply.text, &delay, &followed].map(str::trim_end);
@@ -156,7 +156,7 @@ impl PromptSession {
                 self.run(action, &notes, delimiter)
             }
             Err(error) => {
-                // Otherwise the records of a rejected producer would run as commands.
+                // Skip the input of a rejected producer, so that its records are not executed as commands.
                 if delimiter.is_some() || expects_records(&line) {
                     self.input = Some(ProducerInput::new(None, delimiter));
                 }
@@ -165,7 +165,7 @@ impl PromptSession {
         }
     }
 
-    /// Rejects a line that is not text, or too long. Within the input of a producer it counts as one that was not sent.
+    /// Rejects a line that is too long or is not valid text. During a producer's input, the line counts as not sent.
     pub fn reject_line(&mut self, why: &str) -> LineReply {
         if let Some(input) = &mut self.input {
             input.skip_line();
@@ -174,38 +174,38 @@ impl PromptSession {
         self.fail(&CommandError::invalid(why))
     }
 
-    /// Ends the input of a producer, or a line that was to be continued. `None`: there is neither.
+    /// Ends a producer's input or discards a continued line. Returns `None` if neither is in progress.
     pub fn end_input(&mut self) -> Option<String> {
         let is_continued = !std::mem::take(&mut self.continued).is_empty();
         let summary = self.input.take().map(|input| input.summary());
         summary.or_else(|| is_continued.then(String::new))
     }
 
-    /// Ends the input of a rejected producer: what was pasted with it is over.
+    /// Stops skipping a rejected producer's input, once the text that was pasted with the command has ended.
     pub fn end_skipped_input(&mut self) -> Option<String> {
         self.input.take_if(|input| input.skips_to_end()).map(|input| input.summary())
     }
 
-    /// The text before a line on a terminal: the simulated time, or `>` if the line continues something.
+    /// Returns the terminal prompt, which is the simulated time, or `>` if the next line continues a command.
     #[must_use]
     pub fn prompt(&self) -> String {
         if self.is_within_command() { ">".to_owned() } else { format!("{}> ", self.cluster.live.now()) }
     }
 
-    /// Completes the next line.
+    /// Returns a tab completer for the next line.
     #[must_use]
     pub fn completer(&self) -> Completer {
         Completer { names: self.cluster.names(), clusters: Vec::new() }
     }
 
-    /// Ends the current command when it is set, as by Ctrl-C.
+    /// Returns the flag that interrupts the current command when it is set, for example by Ctrl-C.
     #[must_use]
     pub fn interrupt_flag(&self) -> Arc<AtomicBool> {
         self.cluster.interrupt_flag()
     }
 
-    /// Forgets an interruption that came after the end of the last command. To be called before the next line is read: an
-    /// interruption that comes after it belongs to its command, even if that has not begun.
+    /// Clears any interrupt that arrived after the last command finished. Call this method before reading the next line. A later
+    /// interrupt applies to that line's command, even if the command has not started yet.
     pub fn forget_interrupt(&self) {
         self.cluster.take_interrupt();
     }
@@ -220,13 +220,13 @@ impl PromptSession {
                     remember(&mut self.cluster.topics, &producer.topic);
                 }
                 let exists = self.unless_interrupted(exists);
-                // The lines after a producer that failed are skipped.
+                // If the producer fails to start, skip its input lines.
                 self.input = Some(ProducerInput::new(exists.is_ok().then_some(producer), delimiter));
                 exists.map(|_| (AfterLine::Continue, String::new()))
             }
             LineAction::Run(run) => {
                 let done = run(&mut self.cluster);
-                // A command without input ignores its here-document.
+                // A command that reads no input ignores its here-document.
                 self.input = delimiter.map(|delimiter| ProducerInput::new(None, Some(delimiter)));
                 self.unless_interrupted(done).map(|text| (AfterLine::Continue, text))
             }
@@ -237,7 +237,7 @@ impl PromptSession {
         }
     }
 
-    /// Takes a line of the input of a producer.
+    /// Handles one line of a producer's input.
     fn take_input(&mut self, line: &str) -> LineReply {
         let Some(input) = &mut self.input else { return LineReply::of("") };
         match input.read(line) {
@@ -263,7 +263,8 @@ impl PromptSession {
         }
     }
 
-    /// Replaces the result of an interrupted command, whose error would only be a consequence. Ends a producer.
+    /// If the command was interrupted, stops any producer and replaces the command's result with an interruption error. The
+    /// command's own error would only be a side effect of the interrupt.
     fn unless_interrupted<T>(&mut self, done: Result<T, CommandError>) -> Result<T, CommandError> {
         if !self.cluster.take_interrupt() {
             return done;
@@ -272,7 +273,7 @@ impl PromptSession {
             input.stop_producer();
         }
         let now = self.cluster.live.now();
-        Err(CommandError::partial(format!("interrupted at {now}: requests that were sent still take effect")))
+        Err(CommandError::partial(format!("interrupted at {now}; requests that were already sent can still take effect")))
     }
 
     fn fail(&self, error: &CommandError) -> LineReply {
@@ -280,22 +281,23 @@ impl PromptSession {
     }
 }
 
-/// Whether a line only lets time pass, so that its duration needs no reason.
+/// Returns whether a line only advances time, in which case its duration needs no explanation.
 fn is_wait(line: &str) -> bool {
     ["wait", "step"].contains(&line.split_whitespace().next().unwrap_or_default())
 }
 
-/// Reads a line that may end with a here-document operator. Returns also its delimiter.
+/// Parses a line that may end with a here-document operator, and also returns the here-document's delimiter.
 fn read_with_here_document(line: &str) -> (Result<Option<ReadLine>, CommandError>, Option<String>) {
     let (before, delimiter) = words::here_document(line);
     let read = commands::read(before);
-    // In the value of any other command `<<` is text.
+    // For a command that reads no input, `<<` is ordinary text.
     let has_input =
         matches!(&read, Ok(Some(ReadLine { action: LineAction::SendLines(_), .. })) | Err(_)) || find_tool(line).is_some();
     if delimiter.is_some() && !has_input { (commands::read(line), None) } else { (read, delimiter) }
 }
 
-/// Whether records follow a line that was rejected: it calls a producer, without a record, and without a file or a pipe as its input.
+/// Returns whether records are expected after a rejected line. This is the case if the line invokes a producer without an inline
+/// record and without input from a file or a pipe.
 fn expects_records(line: &str) -> bool {
     let Ok(words) = words::split(line) else { return false };
     if words.iter().any(|word| word == "|" || word.starts_with('<')) {
@@ -307,7 +309,8 @@ fn expects_records(line: &str) -> bool {
     if words.iter().any(|word| word == "--tombstone") {
         return false;
     }
-    // `produce TOPIC` with any options: only one word is neither an option nor behind one, and none if an option names the topic.
+    // Match `produce TOPIC` with any options. Such a line has exactly one positional argument, or none if an option names the
+    // topic.
     let is_option = |word: &String| word.starts_with("--");
     let takes_next = |word: &String| is_option(word) && !word.contains('=');
     let values = words.iter().zip(words.iter().skip(1)).filter(|(before, word)| !is_option(word) && !takes_next(before));

@@ -1,30 +1,31 @@
-//! Durations as users write them: `500ms`, `1.5s`, `1m30s`.
+//! Parses durations such as `500ms`, `1.5s` and `1m30s`.
 
 use tribunal::time::Duration;
 
 use super::error::CommandError;
 
-/// The longest time that `wait` accepts.
+/// The maximum duration that `wait` accepts.
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// Reads a duration greater than zero and of at most a day.
+/// Parses a positive duration of at most one day.
 pub(super) fn read(text: &str) -> Result<Duration, CommandError> {
     match micros(text) {
-        Some(us) if us > u128::from(DAY.0) => Err(CommandError::invalid(format!("{text} is too long: a day at most"))),
+        Some(us) if us > u128::from(DAY.0) => Err(CommandError::invalid(format!("{text} is too long; the maximum is one day"))),
         None if is_plain_number(text) => {
-            Err(CommandError::invalid(format!("`{text}` has no unit of time: write {text}s or {text}ms")))
+            Err(CommandError::invalid(format!("`{text}` has no time unit; write {text}s or {text}ms")))
         }
         Some(us) if us > 0 => Ok(Duration(u64::try_from(us).unwrap_or(DAY.0))),
-        _ => Err(CommandError::invalid(format!("`{text}` is not a duration greater than zero, such as 500ms or 1m30s"))),
+        _ => Err(CommandError::invalid(format!("invalid duration `{text}`: expected a value greater than zero, such as 500ms or 1m30s"))),
     }
 }
 
-/// Whether a text is a number greater than zero, without a unit.
+/// Returns whether `text` is a positive number without a unit.
 fn is_plain_number(text: &str) -> bool {
     text.chars().all(|letter| letter.is_ascii_digit() || letter == '.') && text.parse::<f64>().is_ok_and(|number| number > 0.0)
 }
 
-/// Rewrites a duration with several units in one unit, because a scenario accepts only one. Keeps a sign, and any other text.
+/// Converts a duration with several units to a single unit, because scenarios accept only one unit. The sign is preserved, and any
+/// other text is returned unchanged.
 pub(super) fn in_one_unit(text: &str) -> String {
     let (sign, time) = text.split_at(text.len() - text.trim_start_matches(['+', '-']).len());
     let units = time.split(|letter: char| letter.is_ascii_digit() || letter == '.').filter(|unit| !unit.is_empty());
@@ -34,7 +35,7 @@ pub(super) fn in_one_unit(text: &str) -> String {
     }
 }
 
-/// Reads numbers, each with its unit. Returns µs.
+/// Parses a sequence of numbers with units and returns the total in microseconds.
 fn micros(text: &str) -> Option<u128> {
     let mut rest = text;
     let mut sum: u128 = 0;
@@ -56,7 +57,8 @@ fn micros(text: &str) -> Option<u128> {
     (!text.is_empty()).then_some(sum)
 }
 
-/// Multiplies a decimal number by `unit`, rounded down. A number above `u64::MAX` counts as that, which exceeds every limit.
+/// Multiplies a decimal number by `unit` and rounds down. A number above `u64::MAX` saturates to that value, which exceeds every
+/// limit.
 fn scaled(number: &str, unit: u128) -> Option<u128> {
     let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
     let is_number = !whole.is_empty() && decimals.chars().all(|digit| digit.is_ascii_digit());
@@ -84,7 +86,7 @@ mod tests {
             assert_eq!(micros(wrong), None, "{wrong}");
         }
         let error = |text| read(text).map_err(|error| error.to_string()).expect_err("it is not a duration");
-        assert!(error("10").contains("`10` has no unit of time: write 10s or 10ms"));
+        assert!(error("10").contains("`10` has no time unit; write 10s or 10ms"));
         assert!(error("0").contains("greater than zero"));
         for long in ["25h", "999999999999999999999999h"] {
             assert!(read(long).is_err_and(|error| error.to_string().contains("too long")), "{long}");

@@ -1,6 +1,6 @@
 //! `topics` and `kafka-topics.sh`: creates, describes, lists, alters and deletes topics.
 //!
-//! Kafka differs: partitions and replicas default to 1, not to the settings of the brokers.
+//! Kafka differs: in the shell, the partition count and the replication factor default to 1 instead of the brokers' settings.
 
 use tribunal::config::Owner;
 use tribunal::error::ErrorCode;
@@ -67,7 +67,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// The actions that an option is valid with. Kafka's tool rejects it with the others.
+/// The actions that each option is valid with. Kafka's tool rejects the option with any other action.
 const VALID_WITH: [(&str, &[&str]); 11] = [
     ("partitions", &["create", "alter"]),
     ("replication-factor", &["create"]),
@@ -110,12 +110,12 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
     }
 }
 
-/// The topics that a command is for.
+/// The topics that a command applies to.
 #[derive(Clone, Debug)]
 pub(super) struct TopicFilter {
-    /// As the user has written it.
+    /// The filter as the user wrote it.
     pub(super) text: String,
-    /// `None`: the text is a name.
+    /// The compiled pattern, or `None` if `text` is a literal topic name.
     pattern: Option<Pattern>,
 }
 
@@ -124,8 +124,8 @@ impl TopicFilter {
         Self { text: topic.to_owned(), pattern: None }
     }
 
-    /// Reads names or regular expressions, separated by commas. Source: Kafka's `TopicFilter.IncludeList`, which also removes spaces and
-    /// surrounding quotes.
+    /// Parses a comma-separated list of names or regular expressions. Like Kafka's `TopicFilter.IncludeList`, this function removes
+    /// spaces and surrounding quotes.
     pub(super) fn pattern(text: &str) -> Result<Self, CommandError> {
         let regex = text.trim().replace(',', "|").replace(' ', "");
         let pattern = Pattern::read(regex.trim_matches(['"', '\'']));
@@ -137,7 +137,7 @@ impl TopicFilter {
         self.pattern.as_ref().map_or(self.text == topic, |pattern| pattern.matches(topic))
     }
 
-    /// Errors: no topic matches, unless `allow_none`.
+    /// Returns the matching topics. Returns an error if no topic matches, unless `allow_none` is set.
     fn find(&self, live: &mut Live, allow_none: bool) -> Result<Vec<MetadataTopic>, CommandError> {
         let found = if self.pattern.is_none() {
             admin::topic(live, &self.text).map(|topic| vec![topic])
@@ -185,7 +185,7 @@ fn create(cluster: &mut PromptCluster, new: &TopicToCreate) -> Result<String, Co
     let partitions = count(&new.partitions, "partitions", ErrorCode::InvalidPartitions)?;
     let factor = count(&new.replication_factor, "replication-factor", ErrorCode::InvalidReplicationFactor)?;
     let brokers = live.servers().filter(|(process, _)| matches!(process, ProcessId::Broker(_))).count();
-    // Fenced brokers count too: they get replicas, but do not lead.
+    // Fenced brokers count too, because they can be assigned replicas even though they cannot be leaders.
     if usize::from(factor) > brokers {
         let wrong = format!(
             "Unable to replicate the partition {factor} time(s): The target replication factor of {factor} cannot be reached because \
@@ -222,7 +222,7 @@ fn collision_warning(topic: &str) -> &'static str {
     }
 }
 
-/// Explains why a valid name was rejected: in metrics, where `.` becomes `_`, another topic has the same name.
+/// Explains why a valid name was rejected. Metric names replace `.` with `_`, so the name collides with an existing topic.
 fn collision(live: &mut Live, topic: &str) -> Result<CommandError, CommandError> {
     let in_metrics = |name: &str| name.replace('.', "_");
     let other = admin::topics(live)?.into_iter().find(|other| in_metrics(&other.name) == in_metrics(topic));
@@ -237,19 +237,19 @@ fn collision(live: &mut Live, topic: &str) -> Result<CommandError, CommandError>
 
 fn count(text: &str, option: &str, code: ErrorCode) -> Result<u16, CommandError> {
     let number = text.parse::<u16>().ok().filter(|number| (1..=10_000).contains(number));
-    let why = if text.parse::<i128>().is_ok() { "it must be from 1 to 10000 here" } else { "it is not a whole number" };
+    let why = if text.parse::<i128>().is_ok() { "the simulator accepts values from 1 to 10000" } else { "expected an integer" };
     number.ok_or_else(|| CommandError::new(code, format!("Cannot parse argument '{text}' of option {option}: {why}")))
 }
 
-/// Which topics and partitions `describe` prints.
+/// The filter for the topics and partitions that `describe` prints.
 #[derive(Default)]
 struct Described {
-    /// `None`: all.
+    /// The topics to print, or `None` for all topics.
     topics: Option<TopicFilter>,
     if_exists: bool,
-    /// Only the partitions with one of these problems; empty: all.
+    /// If this list is not empty, only the partitions with one of these problems are printed.
     problems: Vec<PartitionProblem>,
-    /// Only the topics with a configuration of their own, without their partitions.
+    /// Whether to print only the topics that have configuration overrides, without their partitions.
     with_overrides: bool,
     hide_internal: bool,
 }
@@ -296,7 +296,7 @@ fn describe(live: &mut Live, described: &Described) -> Result<String, CommandErr
     let mut text = String::new();
     for topic in &topics {
         let configs = admin::configs(live, &ConfigOwner::Topic(topic.name.clone()))?;
-        // As in Kafka this includes what is set for all brokers.
+        // As in Kafka, the overrides include settings that apply to all brokers.
         let own = configs.iter().filter(|config| config.source != ConfigSource::Default);
         let own = own.map(|config| format!("{}={}", config.key, config.value)).collect::<Vec<_>>().join(",");
         let min_isr = configs.iter().find(|config| config.key == "min.insync.replicas");
@@ -360,8 +360,8 @@ fn delete(cluster: &mut PromptCluster, topics: &TopicFilter, if_exists: bool) ->
     }
     if !recreated.is_empty() {
         text += &format!(
-            "note: the producer of {} keeps running: its next metadata request creates the topic again, as in Kafka \
-             (auto.create.topics.enable)\n",
+            "note: the producer for {} is still running, so its next metadata request will recreate the topic, as in \
+             Kafka (auto.create.topics.enable)\n",
             recreated.join(", ")
         );
     }
@@ -373,7 +373,7 @@ fn alter(live: &mut Live, topics: &TopicFilter, partitions: &str, if_exists: boo
     let count = count(partitions, "partitions", ErrorCode::InvalidPartitions)?;
     let mut text = String::new();
     for MetadataTopic { name, partitions, .. } in topics.find(live, if_exists)? {
-        // Kafka never removes partitions: their records would be lost.
+        // Kafka never removes partitions, because their records would be lost.
         if partitions.len() >= usize::from(count) {
             let has = partitions.len();
             let wrong = format!("The topic {name} currently has {has} partition(s); {count} would not be an increase.");
@@ -381,7 +381,7 @@ fn alter(live: &mut Live, topics: &TopicFilter, partitions: &str, if_exists: boo
         }
         admin::request(live, &format!("create-partitions {name} {count}"), &name, ErrorCode::InvalidPartitions)
             .map_err(|error| error.after(&text))?;
-        text += &format!("{name} has {count} partitions now. Records with the same key may be in two of them.\n");
+        text += &format!("{name} now has {count} partitions. Records with the same key may now be split across two partitions.\n");
     }
     Ok(text)
 }

@@ -1,6 +1,6 @@
-//! `transactions` and `kafka-transactions.sh`: lists and describes transactions, finds those that hang, and ends them.
+//! `transactions` and `kafka-transactions.sh`: lists, describes and ends transactions, and finds hanging transactions.
 //!
-//! Kafka differs: its tool waits a minute for a topic that does not exist, and then reports a time-out.
+//! Kafka differs: Kafka's tool waits a minute for a topic that does not exist and then reports a timeout.
 
 use std::collections::BTreeMap;
 
@@ -31,12 +31,12 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
     }
 }
 
-/// The producer of this session with a transactional id ends its transaction.
+/// Returns the action that commits or aborts the transaction of this session's producer with the transactional ID `id`.
 fn end(id: &str, call: TransactionCall) -> Result<LineAction, CommandError> {
     let id = id.to_owned();
     LineAction::run(move |cluster| {
         let Some(producer) = cluster.transactional.get(&id).cloned() else {
-            let wrong = format!("no producer of this session has the transactional id {id}");
+            let wrong = format!("no producer in this session has the transactional ID {id}");
             return Err(CommandError::new(ErrorCode::TransactionalIdNotFound, wrong));
         };
         transact(cluster, &id, &producer, call)?;
@@ -44,18 +44,18 @@ fn end(id: &str, call: TransactionCall) -> Result<LineAction, CommandError> {
     })
 }
 
-/// The configuration of the producer with a transactional id.
+/// Returns the configuration for a producer with the transactional ID `id`.
 pub(super) fn producer_config(id: &str) -> Vec<(String, String)> {
     vec![("transactional.id".to_owned(), id.to_owned())]
 }
 
-/// Makes sure that the producer with a transactional id has an open transaction, in which a record can be sent to `topic`.
+/// Ensures that the producer with the transactional ID `id` has an open transaction in which it can send records to `topic`.
 pub(super) fn begin(cluster: &mut PromptCluster, id: &str, topic: &str) -> Result<(), CommandError> {
     admin::check_transactional_id(id)?;
     let known = cluster.transactional.get(id).cloned();
     if let Some(known) = known.as_ref().filter(|known| known.topic != topic) {
-        let wrong = format!("the producer with the transactional id {id} sends to {}", known.topic);
-        return Err(CommandError::invalid(format!("{wrong}: a producer has one topic here")));
+        let wrong = format!("the producer with transactional ID {id} already sends to {}", known.topic);
+        return Err(CommandError::invalid(format!("{wrong}, and a producer in the shell can use only one topic")));
     }
     let mut producer = known.unwrap_or_else(|| OpenProducer { topic: topic.to_owned(), is_ready: false, is_open: false });
     if !producer.is_ready {
@@ -71,14 +71,14 @@ fn transact(cluster: &mut PromptCluster, id: &str, producer: &OpenProducer, call
     let is_ended = matches!(call, TransactionCall::Commit | TransactionCall::Abort);
     let mut now = producer.clone();
     now.is_ready |= call == TransactionCall::Init && result == Transacted::Done;
-    // A commit that failed leaves the transaction open: the application has to abort it.
+    // A failed commit leaves the transaction open, so the application has to abort it.
     now.is_open = if result == Transacted::Done { !is_ended && call != TransactionCall::Init } else { producer.is_open };
     cluster.transactional.insert(id.to_owned(), now);
     match result {
         Transacted::Done => Ok(()),
-        Transacted::Failed(code) => Err(CommandError::new(code, format!("{} of {id} failed", call.text()))),
+        Transacted::Failed(code) => Err(CommandError::new(code, format!("{} failed for {id}", call.text()))),
         Transacted::Refused(state) => {
-            let wrong = format!("{} is not valid now: the producer with the transactional id {id} {}", call.text(), state.text());
+            let wrong = format!("cannot call {} now: the producer with transactional ID {id} {}", call.text(), state.text());
             Err(CommandError::new(ErrorCode::InvalidTxnState, wrong))
         }
     }
@@ -91,7 +91,7 @@ pub(super) const TOOL_OPTIONS: AllowedOptions = AllowedOptions {
     ..AllowedOptions::NONE
 };
 
-/// The commands of the tool, each with its options. The first ones are required, up to `|`.
+/// The tool's subcommands and their options. The options before `|` are required.
 const TOOL_COMMANDS: [(&str, &str); 6] = [
     ("list", "| duration-filter transactional-id-pattern"),
     ("describe", "transactional-id |"),
@@ -104,7 +104,7 @@ const TOOL_COMMANDS: [(&str, &str); 6] = [
 pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandError> {
     let [command] = options.words()[..] else {
         return Err(CommandError::invalid(match options.words.get(1) {
-            None => "too few arguments: a command is missing (list, describe, …)".to_owned(),
+            None => "too few arguments: specify a command, such as list or describe".to_owned(),
             Some(word) => format!("unrecognized arguments: '{word}'"),
         }));
     };
@@ -149,7 +149,7 @@ pub(super) fn read_tool(options: &mut Options) -> Result<LineAction, CommandErro
     }
 }
 
-/// A partition, by name.
+/// A partition, identified by its topic name and index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct TopicAndIndex {
     topic: String,
@@ -169,10 +169,10 @@ impl std::fmt::Display for TopicAndIndex {
     }
 }
 
-/// The transactions that `list` prints.
+/// The filter for the transactions that `list` prints.
 #[derive(Default)]
 struct TransactionFilter {
-    /// Only those that have been open for longer, in ms.
+    /// If set, only transactions that have been open for longer than this many milliseconds are listed.
     duration: Option<i64>,
     pattern: Option<Pattern>,
 }
@@ -180,7 +180,7 @@ struct TransactionFilter {
 impl TransactionFilter {
     fn read(options: &Options) -> Result<Self, CommandError> {
         let pattern = options.get("transactional-id-pattern").filter(|pattern| !pattern.is_empty());
-        let wrong = |text: &str| CommandError::invalid(format!("Transaction id pattern `{text}` is not a regular expression"));
+        let wrong = |text: &str| CommandError::invalid(format!("the transactional ID pattern `{text}` is not a regular expression"));
         let pattern = pattern.map(|text| Pattern::read(text).map_err(|_| wrong(text))).transpose()?;
         Ok(Self { duration: options.number("duration-filter")?.filter(|ms| *ms >= 0), pattern })
     }
@@ -193,9 +193,10 @@ fn list(live: &mut Live, filter: &TransactionFilter) -> Result<String, CommandEr
         if filter.pattern.as_ref().is_some_and(|pattern| !pattern.matches(&id)) {
             continue;
         }
-        // An id can expire between the two requests.
+        // A transactional ID can expire between the two requests.
         let Ok((coordinator, facts)) = admin::transaction(live, &id) else { continue };
-        // Kafka counts the time since the last transaction of the id began, also after its end. Without one it began at -1.
+        // Kafka measures the time since the ID's last transaction started, even if that transaction has ended. If the ID has had no
+        // transaction, the start time is -1.
         if filter.duration.is_some_and(|least| now.0 - facts.started.unwrap_or(Timestamp::NONE).0 <= least) {
             continue;
         }
@@ -298,17 +299,17 @@ fn abort(live: &mut Live, partition_name: &TopicAndIndex, target: &AbortTarget) 
             (found.producer, found.coordinator_epoch)
         }
     };
-    // -1 is the epoch before the first marker of a producer.
+    // The coordinator epoch is -1 until the first transaction marker is written for the producer.
     admin::abort_transaction(live, &partition_name.to_string(), producer, coordinator_epoch.max(0)).map(|()| String::new())
 }
 
-/// Where `find-hanging` looks.
+/// The partitions that `find-hanging` searches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct SearchScope {
     broker: Option<BrokerId>,
     topic: Option<String>,
     partition: Option<PartitionIndex>,
-    /// A transaction is open for longer than any time-out, in ms.
+    /// The maximum transaction timeout in milliseconds. A transaction that has been open for longer may be hanging.
     longest: i64,
 }
 
@@ -342,7 +343,8 @@ impl SearchScope {
     }
 }
 
-/// Prints the transactions that are open in a partition for longer than they may be, and that their coordinator does not know.
+/// Prints the transactions that have been open in a partition for longer than the maximum timeout and are unknown to their
+/// coordinator.
 fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandError> {
     let mut table = AlignedTable::new(&[
         "Topic",
@@ -385,7 +387,8 @@ fn find_hanging(live: &mut Live, scope: &SearchScope) -> Result<String, CommandE
     Ok(table.text())
 }
 
-/// Whether no coordinator will end a transaction that is open in a partition. Source: Kafka's `TransactionsCommand`.
+/// Returns whether a transaction that is open in a partition will never be ended by a coordinator. The logic follows Kafka's
+/// `TransactionsCommand`.
 fn hangs(open: &DescribedProducer, partition: TopicPartition, known: &BTreeMap<ProducerId, TransactionFacts>) -> bool {
     let is_ended = |facts: &TransactionFacts| !facts.partitions.contains(&partition) || facts.state == TransactionState::Empty;
     known.get(&open.producer.id).is_none_or(is_ended)
@@ -395,7 +398,7 @@ fn wall(live: &Live) -> Timestamp {
     Timestamp::RUN_START.plus(live.now().since(Instant::ZERO))
 }
 
-/// `orders-0`, also if the topic was deleted.
+/// Returns a partition's name, such as `orders-0`, even if its topic has been deleted.
 fn name_of(partition: TopicPartition, topics: &[MetadataTopic]) -> String {
     let topic = topics.iter().find(|topic| topic.id == partition.topic);
     topic.map_or_else(|| partition.to_string(), |topic| format!("{}-{}", topic.name, partition.partition))
@@ -405,7 +408,8 @@ fn or_none(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "None".to_owned(), |value| value.to_string())
 }
 
-/// Columns as wide as their longest value, each followed by a tab. Source: Kafka's `ToolsUtils.prettyPrintTable`.
+/// A table in the format of Kafka's `ToolsUtils.prettyPrintTable`. Each column is as wide as its longest value and is followed by a
+/// tab.
 struct AlignedTable {
     rows: Vec<Vec<String>>,
 }

@@ -1,8 +1,8 @@
-//! The words of a line, as a POSIX shell splits it: at whitespace, except within quotes and after a backslash.
+//! Splits a line into words like a POSIX shell. Whitespace separates words unless it is quoted or escaped with a backslash.
 
 use super::error::CommandError;
 
-/// Splits a line into words, without a comment at its end. Errors: a quote is not closed.
+/// Splits a line into words and drops any trailing comment. Returns an error if a quote is not closed.
 pub(super) fn split(line: &str) -> Result<Vec<String>, CommandError> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
@@ -11,7 +11,7 @@ pub(super) fn split(line: &str) -> Result<Vec<String>, CommandError> {
         match letter {
             '\'' | '"' => word.get_or_insert_default().push_str(&quoted(&mut letters, letter)?),
             '\\' => word.get_or_insert_default().extend(letters.next()),
-            // Within a word it is a letter, as in a shell.
+            // As in a POSIX shell, `#` inside a word is an ordinary character.
             '#' if word.is_none() => break,
             blank if blank.is_whitespace() => words.extend(word.take()),
             letter => word.get_or_insert_default().push(letter),
@@ -21,15 +21,16 @@ pub(super) fn split(line: &str) -> Result<Vec<String>, CommandError> {
     Ok(words)
 }
 
-/// The words of a line as the prompt reads them. `None`: a quote is not closed.
+/// Splits a line into words as the shell does. Returns `None` if a quote is not closed.
 #[must_use]
 pub fn split_words(line: &str) -> Option<Vec<String>> {
     split(line).ok()
 }
 
-/// Splits a line before the here-document operator at its end (`<<EOF`, `<<-EOF`, `<< 'EOF'`). Returns also the delimiter.
+/// Removes a trailing here-document operator (`<<EOF`, `<<-EOF` or `<< 'EOF'`) from a line. Returns the rest of the line and the
+/// delimiter.
 pub(super) fn here_document(line: &str) -> (&str, Option<String>) {
-    // `<<<` is another operator, and within quotes there is none.
+    // `<<<` is a different operator, and `<<` inside quotes is not an operator at all.
     let operator = line.rsplit_once("<<").filter(|(before, _)| !before.ends_with('<') && split(before).is_ok());
     let Some((before, word)) = operator else { return (line, None) };
     let word = word.strip_prefix('-').unwrap_or(word).trim();
@@ -38,7 +39,7 @@ pub(super) fn here_document(line: &str) -> (&str, Option<String>) {
     if is_delimiter { (before, Some(word.to_owned())) } else { (line, None) }
 }
 
-/// Reads to the closing quote. Within double quotes a backslash escapes a quote, a backslash, a dollar or a backtick.
+/// Reads up to the closing quote. Inside double quotes, a backslash escapes a quote, a backslash, a dollar sign or a backtick.
 fn quoted(letters: &mut std::str::Chars<'_>, quote: char) -> Result<String, CommandError> {
     let mut text = String::new();
     while let Some(letter) = letters.next() {
@@ -52,7 +53,7 @@ fn quoted(letters: &mut std::str::Chars<'_>, quote: char) -> Result<String, Comm
             letter => text.push(letter),
         }
     }
-    Err(CommandError::invalid(format!("a {quote} is not closed")))
+    Err(CommandError::invalid(format!("missing closing quote ({quote})")))
 }
 
 #[cfg(test)]
