@@ -1,17 +1,19 @@
-//! The answers to choose from, made of what the cluster has: its brokers, the members of a group, the numbers around.
+//! Builds the multiple-choice options for a question from the cluster's brokers, a group's members, or numbers close to the answer.
 //!
-//! Invariant: the right answer and the value at the moment of the question are among them, each choice once, in ascending order.
+//! Invariant: the options include both the correct answer and the value at the time the question is asked. The options are distinct
+//! and sorted.
 
 use super::gauge::GaugeValue;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
 use crate::scenario::{Measure, Scenario};
 
-/// The most processes to choose from.
+/// The maximum number of processes offered as options.
 const PROCESSES: usize = 6;
-/// The number of numbers, or of sets of brokers, to choose from.
+/// The number of options offered when the answer is a number or a set of brokers.
 const OTHERS: usize = 4;
 
-/// `right` is the answer, `then` the value at the moment of the question, `other` a number that a reader may take for the answer.
+/// Returns the options for a question. `right` is the correct answer, `then` is the value when the question is asked, and `other`
+/// is a plausible wrong answer.
 pub(super) fn choices(
     measure: &Measure,
     scenario: &Scenario,
@@ -43,14 +45,15 @@ pub(super) fn choices(
     }
 }
 
-/// The candidates and "none". Of many, the two that matter and the first others.
+/// Returns the candidate processes and "none". If there are too many candidates, `right` and `then` are kept and the first
+/// candidates fill the remaining slots.
 fn processes(candidates: Vec<ProcessId>, right: GaugeValue, then: GaugeValue) -> Vec<GaugeValue> {
     let mut chosen = vec![right, then, GaugeValue::Nothing];
     chosen.extend(candidates.into_iter().map(GaugeValue::Process));
     first(chosen, PROCESSES + 1)
 }
 
-/// Sets of brokers: the two that matter, all brokers, and then all but one of them.
+/// Returns broker sets as options: `right`, `then`, the set of all brokers, and then sets that omit one broker.
 fn sets(brokers: &[BrokerId], right: GaugeValue, then: GaugeValue) -> Vec<GaugeValue> {
     let all: BrokerSet = brokers.iter().copied().collect();
     let without = brokers.iter().rev().map(|broker| GaugeValue::Brokers(all.without(*broker)));
@@ -58,19 +61,19 @@ fn sets(brokers: &[BrokerId], right: GaugeValue, then: GaugeValue) -> Vec<GaugeV
     let mut chosen = vec![right, then, GaugeValue::Brokers(all)];
     chosen.extend(without.chain(alone));
     let mut chosen = first(chosen, OTHERS);
-    // The largest first, as a reader expects them.
+    // List the largest sets first, which is the order that learners expect.
     chosen
         .sort_by_key(|value| if let GaugeValue::Brokers(set) = value { (usize::MAX - set.len(), set.0) } else { (usize::MAX, 0) });
     chosen
 }
 
-/// Numbers around the answer, in steps that suit its size.
+/// Returns numbers close to the answer, spaced in proportion to its magnitude.
 fn numbers(right: GaugeValue, then: GaugeValue, other: Option<u64>) -> Vec<GaugeValue> {
     let mut chosen = vec![right, then];
     chosen.extend(other.map(GaugeValue::Number));
     let middle = if let GaugeValue::Number(number) = right { number } else { 0 };
     let apart = (middle / 12).max(1);
-    // Whether more of them are below or above the answer depends on the answer, so that it is not always in the middle.
+    // Vary how many options fall below and above the answer, so that the answer is not always in the same position.
     let (near, far) = if middle % 2 == 0 { (1, 2) } else { (2, 1) };
     let above = (1..=near).map(|steps| middle.saturating_add(apart.saturating_mul(steps)));
     let below = (1..=far).filter_map(|steps| middle.checked_sub(apart.checked_mul(steps)?));
@@ -79,7 +82,7 @@ fn numbers(right: GaugeValue, then: GaugeValue, other: Option<u64>) -> Vec<Gauge
     first(chosen, OTHERS)
 }
 
-/// The first `count` different ones, sorted.
+/// Returns the first `count` distinct values, sorted.
 fn first(values: Vec<GaugeValue>, count: usize) -> Vec<GaugeValue> {
     let mut chosen: Vec<GaugeValue> = Vec::new();
     for value in values {

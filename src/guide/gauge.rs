@@ -1,4 +1,4 @@
-//! The value of a question along a run, and the steps at which it changes.
+//! Tracks the value that a question asks about over the course of a run, and records the steps at which the value changes.
 
 use crate::check::{CheckResult, Status};
 use crate::event::{ClientFact, ControllerFact, Event, Fact, LogFact, Names, PartitionFacts};
@@ -10,43 +10,43 @@ use crate::trace::view::{PartitionView, ReplicaView};
 
 use super::{Answer, Question, choices, words};
 
-/// How many steps an answer names.
+/// The maximum number of steps that an answer cites.
 const STEPS_NAMED: usize = 3;
-/// How far the beat that tells of a change may be from the event that makes it, in steps.
+/// The maximum distance, in steps, between a change and the key event that describes it.
 const BEAT_NEARBY: u32 = 12;
 
-/// What a measure can be.
+/// The value of a measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum GaugeValue {
     Truth(bool),
     Number(u64),
     Process(ProcessId),
     Brokers(BrokerSet),
-    /// No leader, no owner, no committed offset.
+    /// The measure has no value, for example because there is no leader, owner or committed offset.
     Nothing,
 }
 
-/// A question, and the values that its measure has had.
+/// A question and the history of the value that it asks about.
 #[derive(Debug)]
 pub(super) struct Gauge<'a> {
     spec: &'a QuestionSpec,
     asked_at: Step,
     until: Step,
-    /// What a counting measure has counted so far.
+    /// The running total, for measures that count events.
     count: u64,
     value: GaugeValue,
-    /// At the moment of the question.
+    /// The value at the time the question is asked.
     value_then: GaugeValue,
-    /// When it last changed before the question.
+    /// The step at which the value last changed before the question was asked.
     set_before: Option<Step>,
     changes: Vec<Step>,
-    /// The last event after the question that shows why a counting measure stays as it is.
+    /// The last event after the question that explains why the value did not change.
     explained_by: Option<Step>,
-    /// A number that a reader may take for the answer.
+    /// A plausible wrong answer to offer as an option.
     other: Option<u64>,
 }
 
-/// Follows all questions along the run.
+/// Updates all gauges by replaying the events of the run.
 pub(super) fn follow(mut gauges: Vec<&mut Gauge<'_>>, events: &[Event], checks: &[CheckResult]) {
     let Some(end) = gauges.iter().map(|gauge| gauge.until).max() else { return };
     let mut view = View::new();
@@ -100,7 +100,7 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// Whether an event can change the value. This keeps measures that look at a whole log away from most events.
+    /// Returns whether an event can change the value. This filter lets measures that scan a whole log skip most events.
     fn may_change(&self, fact: &Fact) -> bool {
         match &self.spec.measure {
             Measure::Violation(_) => true,
@@ -115,7 +115,7 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// How many of what the measure counts an event reports.
+    /// Returns the amount that an event adds to the measure's count.
     fn counted(&self, event: &Event, view: &View) -> u64 {
         let Fact::Client(fact) = &event.fact else { return 0 };
         let is_by = |readers: &Readers| readers.consumers.contains(&event.process);
@@ -132,7 +132,8 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// For the number of records that were read those that could be, for the offset of one replica that of the leader.
+    /// Returns a plausible wrong answer. For a count of consumed records, this is the number of records available. For an offset,
+    /// this is a related offset on the leader.
     fn mistaken_for(&self, view: &View, acknowledged: u64) -> Option<u64> {
         let readable = |readers: &Readers| {
             let is_read =
@@ -153,7 +154,8 @@ impl<'a> Gauge<'a> {
         Some(offset.0)
     }
 
-    /// Whether an event shows why nothing is acknowledged, where its consumers read on, or which log lost what the leader never had.
+    /// Returns whether an event explains an unchanged value, such as a send that was not acknowledged, a consumer's new position,
+    /// or a log truncation.
     fn is_explained_by(&self, event: &Event, view: &View) -> bool {
         let fact = match (&event.fact, &self.spec.measure) {
             (Fact::Client(fact), _) => fact,
@@ -214,7 +216,8 @@ impl<'a> Gauge<'a> {
                     let mut owned = view.group(&group.name)?.owned.iter();
                     owned.find(|owned| owned.partition == id)
                 });
-                // A removed member may not know that it is. The newest owner is the one that the coordinator means.
+                // A removed member may not know that it was removed. The most recent owner is the one that the coordinator
+                // assigned.
                 process(owned.and_then(|owned| owned.owners().last()))
             }
             Measure::Committed(group, at) => {
@@ -227,13 +230,13 @@ impl<'a> Gauge<'a> {
             Measure::Topic(name) => GaugeValue::Truth(view.topics().iter().any(|topic| topic.name == *name && !topic.is_deleted)),
             Measure::Controller => {
                 let active = view.processes().iter().filter(|process| !process.is_dead());
-                // An old controller may not know yet that it is replaced.
+                // A former active controller may not yet know that it has been replaced.
                 let newest = active.filter_map(|process| Some((process.quorum.active?, process.process))).max();
                 process(newest.map(|(_, process)| process))
             }
             Measure::Violation(name) => {
                 let violated = checks.iter().find(|check| check.name == *name && check.status == Status::Violated);
-                // A violation without a step is one of the whole run.
+                // A violation without a step applies to the whole run.
                 let found = violated.and_then(|check| check.step.or(Some(self.until)));
                 GaugeValue::Truth(found.is_some_and(|found| found <= step))
             }
@@ -257,7 +260,7 @@ impl<'a> Gauge<'a> {
                 reason: self.reason(checks),
                 because: self.because(events),
             },
-            // A run with these settings has the other answer already.
+            // Do not suggest settings that this run already uses.
             settings_to_try: if self.spec.settings_to_try.iter().all(|setting| scenario.settings.contains(setting)) {
                 Vec::new()
             } else {
@@ -266,7 +269,7 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    /// The answer as a sentence, and the rule behind it.
+    /// Returns the answer as a sentence, followed by the Kafka rule that explains it.
     fn statement(&self, events: &[Event], names: &Names, when: &str) -> String {
         let measure = &self.spec.measure;
         let facts = match measure {
@@ -300,32 +303,33 @@ impl<'a> Gauge<'a> {
             return format!("No violation was found: {}.", check.detail.trim_end_matches('.'));
         }
         match (self.changes.len(), self.set_before) {
-            (0, None) if self.explained_by.is_some() => "No step changes that. This one shows why:".to_owned(),
-            (0, None) => "No step until then changes that.".to_owned(),
-            (0, Some(_)) => "No step after the question changes that. It was decided here:".to_owned(),
-            (1, _) => "This step decides it:".to_owned(),
-            (..=STEPS_NAMED, _) => "These steps decide it:".to_owned(),
-            (count, _) => format!("{count} steps change it. The last of them:"),
+            (0, None) if self.explained_by.is_some() => "The answer never changes. This step shows why:".to_owned(),
+            (0, None) => "The answer does not change at any step up to that time.".to_owned(),
+            (0, Some(_)) => "The answer does not change after the question. This earlier step determined it:".to_owned(),
+            (1, _) => "This step determines the answer:".to_owned(),
+            (..=STEPS_NAMED, _) => "These steps determine the answer:".to_owned(),
+            (count, _) => format!("The answer changes in {count} steps. The last ones are:"),
         }
     }
 }
 
-/// The beat that tells a reader of a change: the event itself, or one beside it of the same process and instant. The committed metadata
-/// of a partition changes just before or after the election that readers know.
+/// Returns the key event that describes a change. This is either the event itself or a nearby event from the same process at the
+/// same time. For example, a partition's committed metadata changes just before or after the leader election that a learner would
+/// recognize.
 fn told_by(events: &[Event], step: Step) -> Step {
     let at = |step: Step| crate::event::event_at(events, step);
     let Some(changed) = at(step) else { return step };
     if changed.is_beat() {
         return step;
     }
-    // The later one first: the controller emits what an election changes, then the election.
+    // Prefer later events, because the controller emits the changes caused by an election before the election itself.
     let beside = (1..=BEAT_NEARBY).flat_map(|apart| [step.0.checked_add(apart), step.0.checked_sub(apart)]).flatten().map(Step);
     let mut beats =
         beside.filter_map(at).filter(|event| event.is_beat() && event.process == changed.process && event.at == changed.at);
     beats.next().map_or(step, |event| event.step)
 }
 
-/// What an event says of this partition's leader and replicas.
+/// Returns the leader and replicas that an event reports for the given partition, if any.
 fn facts_of<'a>(event: &'a Event, at: &NamedPartition, names: &Names) -> Option<&'a PartitionFacts> {
     match &event.fact {
         Fact::Controller(ControllerFact::PartitionChanged { partition, now }) if names.partition(*partition) == at.to_string() => {
@@ -335,20 +339,20 @@ fn facts_of<'a>(event: &'a Event, at: &NamedPartition, names: &Names) -> Option<
     }
 }
 
-/// The partition of this name.
+/// Resolves a topic name and partition index to a partition id.
 fn named(view: &View, at: &NamedPartition) -> Option<TopicPartition> {
     let topic = view.topics().iter().rfind(|topic| topic.name == at.topic && !topic.is_deleted)?;
     Some(TopicPartition { topic: topic.id, partition: at.partition })
 }
 
-/// The first record with this key in the leader's log.
+/// Returns the offset of the first record with the given key in the leader's log.
 fn first_with_key(partition: &PartitionView, key: &str) -> Option<Offset> {
     let leader = partition.leader()?;
     let mut cells = leader.cells(leader.start, leader.end);
     cells.find(|cell| cell.key.is_some_and(|known| known == key.as_bytes())).map(|cell| cell.offset)
 }
 
-/// The number of acknowledged records that are gone although neither retention nor compaction removed them.
+/// Returns the number of acknowledged records that are missing but were not removed by retention or compaction.
 fn lost(partition: &PartitionView) -> u64 {
     let lost = partition.acked.iter().filter(|(offset, acked)| !partition.is_kept(*offset, acked.digest)).count();
     u64::try_from(lost + partition.overwritten.len()).unwrap_or(u64::MAX)

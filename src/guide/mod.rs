@@ -1,26 +1,26 @@
-//! Guided stories: the moments of a scenario's guide in one run, with questions whose answers are computed from its events.
+//! Lesson guides. This module locates the moments of a scenario's guide in a run, and computes the answers to the guide's questions
+//! from the run's events.
 //!
 //! ```
 //! use tribunal::guide::Guide;
 //! use tribunal::Scenario;
 //!
-//! let scenario = Scenario::embedded("06-lost-ack").expect("it is part of the program")?;
+//! let scenario = Scenario::embedded("06-lost-ack").expect("the lesson is built in")?;
 //! let outcome = tribunal::run(&scenario, 7);
 //! let guide = Guide::of(&scenario, outcome.events(), &outcome.checks);
 //! for question in guide.questions() {
 //!     println!("{} {:?}", question.text, question.choices);
 //!     assert!(question.judge(&question.answer.right).is_some_and(|reply| reply.is_right));
-//!     // The steps that decide it.
+//!     // Print the answer and the steps that determine it.
 //!     println!("{} {:?}", question.answer.statement, question.answer.because);
 //! }
 //! # Ok::<(), tribunal::Mistake>(())
 //! ```
 //!
-//! [`choices`] computes what a reader can choose from, [`gauge`] follows the value of a question along the run, `words` has the texts.
+//! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks about, and `words` formats the
+//! text.
 //!
-//! Invariant: no answer is written in a scenario; the same run gives the same questions and answers.
-//!
-//! Called by: the screen, `watch --narrate`.
+//! Invariant: scenario files contain no answers. The same run always produces the same questions and answers.
 
 mod choices;
 mod gauge;
@@ -34,54 +34,55 @@ use crate::scenario::{Scenario, time_text};
 use crate::time::{Duration, Instant};
 use gauge::Gauge;
 
-/// The guide of a scenario in one run.
+/// A scenario's guide, evaluated against one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Guide {
-    /// In the order of their steps.
+    /// The guide's moments, in step order.
     pub moments: Vec<Moment>,
-    /// Moments and questions that this run does not have, one sentence each.
+    /// One message for each moment or question that does not occur in this run.
     pub notes: Vec<String>,
 }
 
-/// A moment of the story.
+/// A point in the run at which the guide shows some text and may ask a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moment {
-    /// The last event that the reader has seen there.
+    /// The last event that the learner has seen at this moment.
     pub step: Step,
     pub text: String,
     pub question: Option<Question>,
 }
 
-/// A question about what comes after its moment.
+/// A question that asks the learner to predict what happens later in the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Question {
-    /// With the time for which it is asked: `Which broker leads orders-0 at 3s?`
+    /// The question, including the time that it refers to, such as `Which broker leads orders-0 at 3s?`
     pub text: String,
-    /// The answers to choose from. The right one is among them.
+    /// The multiple-choice options, which include the correct answer.
     pub choices: Vec<String>,
-    /// Whether any number is an answer, not only those in `choices`.
+    /// Whether the learner may answer with any number, not only the numbers in `choices`.
     pub takes_numbers: bool,
-    /// The last step that counts for the answer.
+    /// The last step that can affect the answer.
     pub until: Step,
     pub answer: Answer,
-    /// Settings under which the answer is another one, as for `--set`. Often none.
+    /// Settings, in `--set` form, that lead to a different answer. The list is often empty.
     pub settings_to_try: Vec<(String, String)>,
 }
 
-/// The answer to a question, and why it is right.
+/// The correct answer to a question, with an explanation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// One of the question's choices.
+    /// The correct option from the question's choices.
     pub right: String,
-    /// The answer as a sentence.
+    /// The answer stated as a full sentence.
     pub statement: String,
-    /// What `because` is: the steps that decide it, or why there are none.
+    /// A sentence that introduces the steps in `because`, or explains why there are none.
     pub reason: String,
-    /// The last steps that changed the value; if none did after the question, one that shows why, or that had set it before.
+    /// The last steps that changed the value. If the value did not change after the question, the list holds the step that set the
+    /// value or a step that explains why it stayed the same.
     pub because: Vec<Step>,
 }
 
-/// An answer that a reader gave.
+/// A learner's answer to a question.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     pub chosen: String,
@@ -89,7 +90,8 @@ pub struct Reply {
 }
 
 impl Guide {
-    /// Finds the moments of the scenario's guide in the events of a run, and computes the answers. `checks`: the results of that run.
+    /// Locates the moments of the scenario's guide in a run and computes the answers. `checks` holds the check results of the same
+    /// run.
     #[must_use]
     pub fn of(scenario: &Scenario, events: &[Event], checks: &[CheckResult]) -> Self {
         if scenario.guide.is_empty() || events.is_empty() {
@@ -101,10 +103,10 @@ impl Guide {
         for (spec, step) in scenario.guide.iter().zip(moments::steps(&scenario.guide, events)) {
             match step {
                 Some(step) => found.push((step, spec)),
-                None => notes.push(format!("line {}: this run does not have the event of this moment", spec.line)),
+                None => notes.push(format!("line {}: the event that this guide entry waits for does not occur in this run", spec.line)),
             }
         }
-        // The sort is stable: moments of one step stay in the order of the file.
+        // The sort is stable, so moments at the same step keep their order from the scenario file.
         found.sort_by_key(|(step, _)| *step);
         let mut gauges = Vec::new();
         for (index, (asked_at, spec)) in found.iter().enumerate() {
@@ -113,7 +115,7 @@ impl Guide {
             let until = events.get(until.saturating_sub(1)).map_or(Step(0), |event| event.step);
             if until <= *asked_at {
                 let by = question.by.map_or_else(String::new, |by| format!(" {}", seconds(by)));
-                notes.push(format!("line {}: in this run the moment comes after the time of its question,{by}", spec.line));
+                notes.push(format!("line {}: in this run, the guide entry is reached after the time that it asks about,{by}", spec.line));
                 continue;
             }
             gauges.push((index, Gauge::new(question, *asked_at, until)));
@@ -135,13 +137,13 @@ impl Guide {
 }
 
 impl Question {
-    /// Reads an answer: the letter of a choice, the choice itself, or any number if the question takes numbers. `None`: it is none of
-    /// these.
+    /// Parses and grades a learner's reply. A valid reply is an option's letter, an option's text, or any number if the question
+    /// accepts numbers. Returns `None` for any other reply.
     #[must_use]
     pub fn judge(&self, reply: &str) -> Option<Reply> {
         let reply = reply.trim().trim_end_matches([')', '.']).to_lowercase();
         let mut choices = self.choices.iter();
-        // The choice first: a member of a group may be called `b`.
+        // Match the option text before the letter, because a group member could be named `b`.
         let chosen = choices.find(|choice| choice.to_lowercase() == reply).or_else(|| {
             let index = letters().position(|letter| reply == letter.to_string())?;
             self.choices.get(index)
@@ -151,7 +153,7 @@ impl Question {
         Some(Reply { is_right: chosen == self.answer.right, chosen })
     }
 
-    /// The choices with their letters.
+    /// Returns the options paired with their letters.
     pub fn lettered(&self) -> impl Iterator<Item = (char, &str)> {
         letters().zip(self.choices.iter().map(String::as_str))
     }
@@ -161,7 +163,7 @@ fn letters() -> impl Iterator<Item = char> {
     'a'..='z'
 }
 
-/// A time of the run as scenarios have it: `1.284s`.
+/// Formats a simulation time in scenario syntax, such as `1.284s`.
 fn seconds(at: Instant) -> String {
     time_text(Duration(at.0))
 }

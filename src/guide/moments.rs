@@ -1,4 +1,4 @@
-//! The steps of a guide's moments in one run.
+//! Finds the step at which each moment of a guide occurs in a run.
 
 use std::collections::BTreeMap;
 
@@ -6,9 +6,10 @@ use crate::event::{ControllerFact, Event, Fact};
 use crate::ids::{PartitionIndex, ProcessId, Step, TopicId, TopicPartition};
 use crate::scenario::{ActionCounter, MomentSpec, RecordCounter, Trigger, When};
 
-/// The step of each moment. `None`: the run does not have its event.
+/// Returns the step of each moment, or `None` for a moment whose event does not occur in the run.
 ///
-/// A moment at a time is at the last event until then, so that the links that a cut has taken away are shown as cut.
+/// A moment that is scheduled by time maps to the last event at or before that time. This ensures that the display already shows a
+/// network partition that starts at the same time.
 pub(super) fn steps(guide: &[MomentSpec], events: &[Event]) -> Vec<Option<Step>> {
     let mut steps: Vec<Option<Step>> = vec![None; guide.len()];
     let mut waiting: Vec<(usize, &Trigger)> = Vec::new();

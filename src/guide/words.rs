@@ -1,4 +1,4 @@
-//! The texts of questions and answers.
+//! Formats the text of questions and answers.
 
 use super::gauge::GaugeValue;
 use super::seconds;
@@ -7,7 +7,7 @@ use crate::ids::{BrokerId, ProcessId};
 use crate::scenario::Measure;
 use crate::time::Instant;
 
-/// `at 3s`, `at the end`
+/// Formats the time that a question refers to, such as `at 3s` or `at the end of the run`.
 pub(super) fn when(by: Option<Instant>) -> String {
     by.map_or_else(|| "at the end of the run".to_owned(), |by| format!("at {}", seconds(by)))
 }
@@ -21,20 +21,20 @@ pub(super) fn value(value: GaugeValue, measure: &Measure, names: &Names) -> Stri
         GaugeValue::Brokers(brokers) => names.brokers(brokers),
         GaugeValue::Nothing => match measure {
             Measure::Leader(_) => "no broker".to_owned(),
-            Measure::Owner(..) => "nobody".to_owned(),
+            Measure::Owner(..) => "no member".to_owned(),
             _ => "none".to_owned(),
         },
     }
 }
 
-/// The question with its time. `written`: the author's wording.
+/// Formats a question, including the time that it refers to. `written` is the scenario author's own wording, if any.
 pub(super) fn question(written: Option<&str>, measure: &Measure, names: &Names, when: &str) -> String {
     let text = match written {
         Some(text) => text.to_owned(),
         None => usual(measure, names),
     };
     match text.strip_suffix('?') {
-        Some(text) => format!("{text}, {when}?"),
+        Some(text) => format!("{text} {when}?"),
         None => format!("{text} ({when})"),
     }
 }
@@ -44,72 +44,73 @@ fn usual(measure: &Measure, names: &Names) -> String {
     match measure {
         Measure::Leader(at) => format!("Which broker leads {at}?"),
         Measure::Isr(at) => format!("Which replicas of {at} are in sync?"),
-        Measure::LogStart(at, on) => format!("What is the first offset in the log of {at}{}?", replica(on)),
-        Measure::LogEnd(at, on) => format!("Which offset is next in the log of {at}{}?", replica(on)),
+        Measure::LogStart(at, on) => format!("What is the log start offset of {at}{}?", replica(on)),
+        Measure::LogEnd(at, on) => format!("What is the log end offset (the next offset to be written) of {at}{}?", replica(on)),
         Measure::HighWatermark(at, on) => format!("What is the high watermark of {at}{}?", replica(on)),
-        Measure::Record(at, offset) => format!("Does the log of {at} have record {offset}?"),
-        Measure::Key(at, key) => format!("Does the log of {at} have a record with the key {key}?"),
-        Measure::KeyOffset(at, key) => format!("At which offset of {at} is the first record with the key {key}?"),
-        Measure::Lost(at) => format!("How many acknowledged records of {at} are lost?"),
-        Measure::Acknowledged(producer) => format!("How many records have been acknowledged to {}?", names.process(*producer)),
+        Measure::Record(at, offset) => format!("Does {at} contain a record at offset {offset}?"),
+        Measure::Key(at, key) => format!("Does {at} contain a record with key {key}?"),
+        Measure::KeyOffset(at, key) => format!("What is the offset of the first record with key {key} in {at}?"),
+        Measure::Lost(at) => format!("How many acknowledged records have been lost from {at}?"),
+        Measure::Acknowledged(producer) => format!("How many records from {} have been acknowledged?", names.process(*producer)),
         Measure::Read(readers) => format!("How many records has {} read?", readers.name),
         Measure::Processed(readers) => format!("How many records has {} processed?", readers.name),
         Measure::TimesProcessed(readers, at, offset) => {
-            format!("How often has {} processed record {offset} of {at}?", readers.name)
+            format!("How many times has {} processed offset {offset} of {at}?", readers.name)
         }
         Measure::Owner(at, group) => format!("Which member of {} owns {at}?", group.name),
-        Measure::Committed(group, at) => format!("Which offset of {at} has {group} committed?"),
-        Measure::Position(consumer, at) => format!("Which offset of {at} does {} read next?", names.process(*consumer)),
-        Measure::Generation(group) => format!("What is the generation of {group}?"),
-        Measure::Topic(topic) => format!("Is there a topic {topic}?"),
+        Measure::Committed(group, at) => format!("What is the committed offset for {at} in group {group}?"),
+        Measure::Position(consumer, at) => format!("Which offset of {at} will {} read next?", names.process(*consumer)),
+        Measure::Generation(group) => format!("What is the generation of group {group}?"),
+        Measure::Topic(topic) => format!("Does the topic {topic} exist?"),
         Measure::Controller => "Which controller is active?".to_owned(),
-        Measure::Violation(check) => format!("Is the check {check} violated?"),
+        Measure::Violation(check) => format!("Has the check {check} been violated?"),
     }
 }
 
-/// The answer as a sentence: `At 3s b2 leads orders-0.`
+/// Formats the answer as a sentence, such as `At 3s, b2 leads orders-0.`
 pub(super) fn statement(value: GaugeValue, measure: &Measure, names: &Names, when: &str) -> String {
     let text = self::value(value, measure, names);
     let replica = |on: &Option<BrokerId>| on.map_or_else(String::new, |on| format!(" on {}", names.process(ProcessId::Broker(on))));
-    let has = if value == GaugeValue::Truth(true) { "has" } else { "does not have" };
+    let has = if value == GaugeValue::Truth(true) { "contains" } else { "does not contain" };
     let what = match measure {
         Measure::Leader(at) => format!("{text} leads {at}"),
         Measure::Isr(at) => format!("the ISR of {at} is {text}"),
-        Measure::LogStart(at, on) => format!("the log of {at}{} begins at {text}", replica(on)),
-        Measure::LogEnd(at, on) => format!("the next offset in the log of {at}{} is {text}", replica(on)),
+        Measure::LogStart(at, on) => format!("the log start offset of {at}{} is {text}", replica(on)),
+        Measure::LogEnd(at, on) => format!("the log end offset of {at}{} is {text}", replica(on)),
         Measure::HighWatermark(at, on) => format!("the high watermark of {at}{} is {text}", replica(on)),
-        Measure::Record(at, offset) => format!("the log of {at} {has} record {offset}"),
-        Measure::Key(at, key) => format!("the log of {at} {has} a record with the key {key}"),
-        Measure::KeyOffset(at, key) if value == GaugeValue::Nothing => format!("the log of {at} has no record with the key {key}"),
-        Measure::KeyOffset(at, key) => format!("the first record with the key {key} in {at} is at offset {text}"),
-        Measure::Lost(at) => format!("{} of {at} {} lost", counted(value, "acknowledged record"), verb(value)),
+        Measure::Record(at, offset) => format!("{at} {has} a record at offset {offset}"),
+        Measure::Key(at, key) => format!("{at} {has} a record with key {key}"),
+        Measure::KeyOffset(at, key) if value == GaugeValue::Nothing => format!("{at} contains no record with key {key}"),
+        Measure::KeyOffset(at, key) => format!("the first record with key {key} in {at} is at offset {text}"),
+        Measure::Lost(at) => format!("{} in {at} {} lost", counted(value, "acknowledged record"), verb(value)),
         Measure::Acknowledged(producer) => {
-            format!("{} {} acknowledged to {}", counted(value, "record"), verb(value), names.process(*producer))
+            format!("{} from {} {} acknowledged", counted(value, "record"), names.process(*producer), verb(value))
         }
         Measure::Read(readers) => format!("{} has read {}", readers.name, counted(value, "record")),
         Measure::Processed(readers) => format!("{} has processed {}", readers.name, counted(value, "record")),
         Measure::TimesProcessed(readers, at, offset) => match value {
-            GaugeValue::Number(0) => format!("{} has not processed record {offset} of {at}", readers.name),
-            GaugeValue::Number(1) => format!("{} has processed record {offset} of {at} once", readers.name),
-            GaugeValue::Number(2) => format!("{} has processed record {offset} of {at} twice", readers.name),
-            _ => format!("{} has processed record {offset} of {at} {text} times", readers.name),
+            GaugeValue::Number(0) => format!("{} has not processed offset {offset} of {at}", readers.name),
+            GaugeValue::Number(1) => format!("{} has processed offset {offset} of {at} once", readers.name),
+            GaugeValue::Number(2) => format!("{} has processed offset {offset} of {at} twice", readers.name),
+            _ => format!("{} has processed offset {offset} of {at} {text} times", readers.name),
         },
         Measure::Owner(at, _) => format!("{text} owns {at}"),
-        Measure::Committed(group, at) => format!("the committed offset of {group} in {at} is {text}"),
-        Measure::Position(consumer, at) => format!("the next offset of {} in {at} is {text}", names.process(*consumer)),
-        Measure::Generation(group) => format!("the generation of {group} is {text}"),
-        Measure::Topic(topic) => format!("there is {} topic {topic}", if value == GaugeValue::Truth(true) { "a" } else { "no" }),
+        Measure::Committed(group, at) => format!("the committed offset of group {group} for {at} is {text}"),
+        Measure::Position(consumer, at) => format!("the position of {} in {at} is {text}", names.process(*consumer)),
+        Measure::Generation(group) => format!("the generation of group {group} is {text}"),
+        Measure::Topic(topic) => format!("there is {} topic named {topic}", if value == GaugeValue::Truth(true) { "a" } else { "no" }),
         Measure::Controller if value == GaugeValue::Nothing => "no controller is active".to_owned(),
         Measure::Controller => format!("{text} is the active controller"),
         Measure::Violation(check) => {
-            format!("the check {check} is {}violated", if value == GaugeValue::Truth(true) { "" } else { "not " })
+            format!("the check {check} has {}been violated", if value == GaugeValue::Truth(true) { "" } else { "not " })
         }
     };
     let when = when.replacen('a', "A", 1);
-    format!("{when} {what}.")
+    format!("{when}, {what}.")
 }
 
-/// The rule of Kafka behind an answer, for a reader who had another one. `None`: the steps say enough.
+/// Returns the Kafka rule that explains an answer, for learners who answered incorrectly. Returns `None` if the cited steps are
+/// explanation enough.
 pub(super) fn rule(value: GaugeValue, measure: &Measure, names: &Names, facts: Option<&PartitionFacts>) -> Option<String> {
     let brokers = |brokers: &[BrokerId]| {
         let names: Vec<_> = brokers.iter().map(|broker| names.process(ProcessId::Broker(*broker)).into_owned()).collect();
@@ -120,32 +121,33 @@ pub(super) fn rule(value: GaugeValue, measure: &Measure, names: &Names, facts: O
             let facts = facts.filter(|facts| facts.leader == Some(leader))?;
             let name = names.process(ProcessId::Broker(leader));
             let first = facts.replicas.iter().find(|broker| facts.isr.contains(**broker));
-            // It stays although an earlier one in the list is back, until leaders are balanced.
+            // A leader keeps its role until leader rebalancing runs, even if a replica earlier in the list is back in sync.
             let why = if first == Some(&leader) {
-                format!("{name} is the first of them that is in sync and alive")
+                format!("{name} is the first replica that is both alive and in sync")
             } else {
-                format!("{name} leads already, and a leader that may stay does")
+                format!("{name} remains the leader because it is still eligible")
             };
-            Some(format!("The replicas of {at} are {}, in this order, and {why}.", brokers(&facts.replicas)))
+            Some(format!("The replica list of {at} is [{}], and {why}.", brokers(&facts.replicas)))
         }
-        (Measure::Leader(_), GaugeValue::Nothing) => Some("No replica that is in sync is alive, and no other may lead.".to_owned()),
+        (Measure::Leader(_), GaugeValue::Nothing) => Some("No in-sync replica is alive, and no other replica is allowed to become leader.".to_owned()),
         (Measure::HighWatermark(_, Some(_)), _) => Some(
-            "A follower learns the high watermark with the answer to its next fetch, so its own is a little behind.".to_owned(),
+            "A follower learns the high watermark from its next fetch response, so it lags slightly behind the leader.".to_owned(),
         ),
         (Measure::TimesProcessed(..), GaugeValue::Number(2..)) => {
-            Some("A new owner begins at the committed offset: what was done and not committed is done again.".to_owned())
+            Some("A partition's new owner starts at the committed offset, so it reprocesses records that were processed but \
+             not committed.".to_owned())
         }
         (Measure::Committed(..), GaugeValue::Number(_)) => {
-            Some("The committed offset is that of the next record, one more than the last one that is done.".to_owned())
+            Some("The committed offset is the next offset to read, which is one more than the last processed offset.".to_owned())
         }
         (Measure::Controller, GaugeValue::Process(_)) => {
-            Some("The voters elect one with all that is committed, by more than half of their votes.".to_owned())
+            Some("The voters elect, by majority vote, a controller whose log contains all committed records.".to_owned())
         }
         _ => None,
     }
 }
 
-/// `1 record`, `no records`, `3 records`
+/// Formats a count with its noun, such as `1 record`, `no records` or `3 records`.
 fn counted(value: GaugeValue, thing: &str) -> String {
     match value {
         GaugeValue::Number(1) => format!("1 {thing}"),
@@ -155,5 +157,5 @@ fn counted(value: GaugeValue, thing: &str) -> String {
 }
 
 fn verb(value: GaugeValue) -> &'static str {
-    if value == GaugeValue::Number(1) { "is" } else { "are" }
+    if value == GaugeValue::Number(1) { "has been" } else { "have been" }
 }

@@ -1,21 +1,21 @@
-//! The tokens of an EDN text, read from a stream.
+//! A streaming EDN tokenizer.
 //!
-//! A history may be larger than the memory, so the text is never held as a whole, and no tree is made of it. What a reader does not need
-//! it passes over without recursion, so nesting costs no stack.
+//! A history can be larger than the available memory, so the tokenizer never holds the whole text and builds no syntax tree.
+//! Unneeded forms are skipped without recursion, so deep nesting uses no stack space.
 //!
-//! Invariant: every token, and every error, has its line.
+//! Invariant: every token and every error has a line number.
 
 use std::io::{ErrorKind, Read};
 
 use super::HistoryError;
 
-/// Jepsen nests some ten levels deep. A text that goes deeper than this is not one of its histories.
+/// The maximum nesting depth. Jepsen histories nest only about ten levels deep, so a deeper file cannot be a history.
 const DEPTH_MAX: usize = 256;
 
-/// The longest string or name, in bytes.
+/// The maximum length of a string or name, in bytes.
 const TOKEN_MAX: usize = 1 << 20;
 
-/// How much is read at once, in bytes.
+/// The size of the read buffer, in bytes.
 const BUFFER: usize = 1 << 18;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,18 +36,18 @@ impl Bracket {
     }
 }
 
-/// The text of a name or a string is [`Tokens::text`] until the next token is read.
+/// An EDN token. The text of a name or string is available from [`Tokens::text`] until the next token is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Token {
     Open(Bracket),
     Close,
     Number(i64),
     Nil,
-    /// Without its colon.
+    /// A keyword, whose text excludes the leading colon.
     Keyword,
-    /// A string, without its quotation marks.
+    /// A string, whose text excludes the quotation marks.
     Text,
-    /// A symbol, a character, or a number that is no 64-bit integer.
+    /// A symbol, a character, or a number that is not a 64-bit integer.
     Other,
     End,
 }
@@ -55,18 +55,18 @@ pub(super) enum Token {
 pub(super) struct Tokens<R> {
     input: R,
     buffer: Vec<u8>,
-    /// The next byte in the buffer, and the end of what was read into it.
+    /// The position of the next byte in the buffer. The valid data stops at `end`.
     next: usize,
     end: usize,
-    /// Why the input cannot be read further.
+    /// The I/O error that stopped the input from being read, if any.
     failure: Option<String>,
-    /// The line that is being read, from 1.
+    /// The one-based number of the line being read.
     current_line: u64,
-    /// The line on which the last token began.
+    /// The line on which the last token started.
     line: u64,
     open: Vec<(Bracket, u64)>,
     text: Vec<u8>,
-    /// Nothing can be read after a broken token.
+    /// The first tokenizer error, after which no more tokens can be read.
     broken: Option<HistoryError>,
 }
 
@@ -86,7 +86,7 @@ impl<R: Read> Tokens<R> {
         }
     }
 
-    /// The line on which the last token began.
+    /// Returns the line on which the last token started.
     pub(super) fn line(&self) -> u64 {
         self.line
     }
@@ -95,7 +95,7 @@ impl<R: Read> Tokens<R> {
         &self.text
     }
 
-    /// How many brackets are open.
+    /// Returns the number of open brackets.
     pub(super) fn depth(&self) -> usize {
         self.open.len()
     }
@@ -104,15 +104,16 @@ impl<R: Read> Tokens<R> {
         HistoryError { line: self.line, message: message.into() }
     }
 
-    /// The next token. Comments, tags (`#jepsen.history.Op`) and discarded forms (`#_ form`) are passed over.
+    /// Returns the next token, skipping comments, tags (`#jepsen.history.Op`) and discarded forms (`#_ form`).
     pub(super) fn next(&mut self) -> Result<Token, HistoryError> {
-        // `#_ #_ a b` discards both. They are counted, since a call for each would need a stack as deep as the file is long.
+        // `#_ #_ a b` discards both forms. Count the pending discards instead of recursing, because a long chain of them could
+        // overflow the stack.
         let mut discarded = 0_u64;
         loop {
             match (self.raw()?, discarded) {
                 (None, _) => discarded += 1,
                 (Some(token), 0) => return Ok(token),
-                (Some(Token::Close | Token::End), _) => return Err(self.error("`#_` has nothing to discard")),
+                (Some(Token::Close | Token::End), _) => return Err(self.error("expected a form after `#_`")),
                 (Some(Token::Open(_)), _) => {
                     self.skip_to(self.depth() - 1)?;
                     discarded -= 1;
@@ -122,7 +123,7 @@ impl<R: Read> Tokens<R> {
         }
     }
 
-    /// The next token; `None` for `#_`.
+    /// Returns the next token, or `None` for the discard marker `#_`.
     fn raw(&mut self) -> Result<Option<Token>, HistoryError> {
         if let Some(error) = &self.broken {
             return Err(error.clone());
@@ -148,7 +149,7 @@ impl<R: Read> Tokens<R> {
                     self.word(None)?;
                     Token::Keyword
                 }
-                // The letter after it may be a bracket or a quotation mark.
+                // The character after a backslash may be a bracket or a quotation mark.
                 b'\\' => {
                     let letter = self.take();
                     self.word(letter)?;
@@ -163,12 +164,12 @@ impl<R: Read> Tokens<R> {
                         self.next += 1;
                         return Ok(None);
                     }
-                    // `##NaN`, `##Inf`.
+                    // A symbolic value such as `##NaN` or `##Inf`.
                     Some(b'#') => {
                         self.word(None)?;
                         Token::Other
                     }
-                    // A tag says how to read the next form, which is read as it stands.
+                    // Ignore the tag, and read the tagged form as a plain value.
                     _ => {
                         self.word(None)?;
                         continue;
@@ -183,28 +184,28 @@ impl<R: Read> Tokens<R> {
         }
     }
 
-    /// There is nothing left to read.
+    /// Handles the end of the input, which is an error if a read failed or a bracket is still open.
     fn at_end(&self) -> Result<Token, HistoryError> {
         match (&self.failure, self.open.last()) {
-            (Some(failure), _) => Err(self.error(format!("cannot be read further: {failure}"))),
+            (Some(failure), _) => Err(self.error(format!("cannot read the rest of the file: {failure}"))),
             (None, Some((bracket, line))) => {
-                Err(self.error(format!("the file ends before the `{}` of line {line}", bracket.end())))
+                Err(self.error(format!("unexpected end of file: expected `{}` to close the bracket opened on line {line}", bracket.end())))
             }
             (None, None) => Ok(Token::End),
         }
     }
 
-    /// Passes over the next form, however deep it is.
+    /// Skips the next form, including any nested forms.
     pub(super) fn skip(&mut self) -> Result<(), HistoryError> {
         let depth = self.depth();
         match self.next()? {
             Token::Open(_) => self.skip_to(depth),
-            Token::Close | Token::End => Err(self.error("a value is missing here")),
+            Token::Close | Token::End => Err(self.error("expected a value")),
             _ => Ok(()),
         }
     }
 
-    /// Passes over the rest of what is open, until so many brackets are left.
+    /// Skips tokens until only `depth` brackets remain open.
     pub(super) fn skip_to(&mut self, depth: usize) -> Result<(), HistoryError> {
         while self.depth() > depth {
             self.raw()?;
@@ -214,7 +215,7 @@ impl<R: Read> Tokens<R> {
 
     fn open(&mut self, bracket: Bracket) -> Result<Token, HistoryError> {
         if self.open.len() >= DEPTH_MAX {
-            return Err(self.error(format!("more than {DEPTH_MAX} brackets are open here: this is no history")));
+            return Err(self.error(format!("brackets are nested more than {DEPTH_MAX} levels deep, so this file is not a valid history")));
         }
         self.open.push((bracket, self.line));
         Ok(Token::Open(bracket))
@@ -224,9 +225,9 @@ impl<R: Read> Tokens<R> {
         match self.open.pop() {
             Some((bracket, _)) if bracket.end() == found => Ok(Token::Close),
             Some((bracket, line)) => {
-                Err(self.error(format!("`{found}` where the `{}` of line {line} was expected", bracket.end())))
+                Err(self.error(format!("unexpected `{found}`: expected `{}` to close the bracket opened on line {line}", bracket.end())))
             }
-            None => Err(self.error(format!("`{found}` closes nothing"))),
+            None => Err(self.error(format!("unexpected `{found}`: there is no open bracket to close"))),
         }
     }
 
@@ -234,12 +235,12 @@ impl<R: Read> Tokens<R> {
         if self.text == b"nil" {
             return Token::Nil;
         }
-        // `17N` is a big integer, which Clojure writes for what came from a `BigInteger`.
+        // Clojure prints a `BigInteger` with an `N` suffix, as in `17N`.
         let digits = self.text.strip_suffix(b"N").unwrap_or(&self.text);
         number(digits).map_or(Token::Other, Token::Number)
     }
 
-    /// The rest of a name, a symbol or a number.
+    /// Reads the rest of a name, symbol or number.
     fn word(&mut self, first: Option<u8>) -> Result<(), HistoryError> {
         self.text.clear();
         self.text.extend(first);
@@ -249,7 +250,7 @@ impl<R: Read> Tokens<R> {
             self.text.push(byte);
             self.next += 1;
             if self.text.len() > TOKEN_MAX {
-                return Err(self.error(format!("a word of more than {TOKEN_MAX} bytes")));
+                return Err(self.error(format!("a token is longer than the limit of {TOKEN_MAX} bytes")));
             }
         }
         Ok(())
@@ -271,15 +272,15 @@ impl<R: Read> Tokens<R> {
             match byte {
                 Some(byte) => self.text.push(byte),
                 None if self.failure.is_some() => return self.at_end(),
-                None => return Err(self.error("this string has no end")),
+                None => return Err(self.error("unterminated string")),
             }
             if self.text.len() > TOKEN_MAX {
-                return Err(self.error(format!("a string of more than {TOKEN_MAX} bytes")));
+                return Err(self.error(format!("a string is longer than the limit of {TOKEN_MAX} bytes")));
             }
         }
     }
 
-    /// The first byte that is no space and in no comment, which is still to be read.
+    /// Skips whitespace and comments, and returns the next byte without consuming it.
     fn skip_blanks(&mut self) -> Option<u8> {
         let mut is_comment = false;
         loop {
@@ -294,7 +295,7 @@ impl<R: Read> Tokens<R> {
         }
     }
 
-    /// The next byte. `None` at the end, or where the input cannot be read.
+    /// Returns the next byte without consuming it, or `None` at the end of the input or after a read error.
     #[inline]
     fn peek(&mut self) -> Option<u8> {
         if self.next == self.end {
@@ -325,7 +326,7 @@ impl<R: Read> Tokens<R> {
     }
 }
 
-/// A decimal number that fits.
+/// Parses a decimal integer. Returns `None` if the text is not an integer or does not fit in an `i64`.
 fn number(text: &[u8]) -> Option<i64> {
     let (is_negative, digits) = match text {
         [b'-', digits @ ..] => (true, digits),

@@ -1,7 +1,8 @@
-//! Histories: what the clients of a cluster called and what they were answered, in the form of Jepsen's tests of Kafka.
+//! Histories in the format of Jepsen's Kafka tests. A history lists the calls that clients made and the results that they received.
 //!
-//! [`record`] makes the history of a run, [`History::write`] and [`History::read`] know Jepsen's EDN, and [`judge`] names the anomalies
-//! as Jepsen's checker does. So a run can be judged by the original, and a history of a real Kafka here.
+//! [`record`] builds the history of a run. [`History::write`] and [`History::read`] convert histories to and from Jepsen's EDN
+//! format, and [`judge`] reports the same anomalies as Jepsen's checker. Jepsen can therefore check a simulated run, and Tribunal
+//! can check a history from a real Kafka cluster.
 //!
 //! ```
 //! use tribunal::history::{History, JudgeOptions, Validity, judge};
@@ -18,17 +19,17 @@
 //! assert!(judgement.anomalies.iter().any(|anomaly| anomaly.name == "duplicate"));
 //! ```
 //!
-//! | part | content |
+//! | module | purpose |
 //! |---|---|
-//! | `record` | the operations of a run, and one read of every partition at its end |
-//! | `edn`, `read`, `write` | tokens with lines; maps with operations; the same the other way |
-//! | `judge` | which values stand where (`values`), each anomaly (`order`, `cycles`), and what it means for the verdict (`policy`) |
+//! | `record` | builds the operations of a run, plus a final read of every partition |
+//! | `edn`, `read`, `write` | tokenize, parse and serialize EDN |
+//! | `judge` | indexes values (`values`), detects anomalies (`order`, `cycles`) and decides which anomalies are allowed (`policy`) |
 //!
-//! Invariant: time and memory grow with the length of the history (n log n), whatever is in it.
+//! Invariant: time and memory use are O(n log n) in the length of the history, regardless of its contents.
 //!
-//! Source: `jepsen/src/jepsen/tests/kafka.clj` of Jepsen 0.3.
+//! Source: `jepsen/src/jepsen/tests/kafka.clj` in Jepsen 0.3.
 //!
-//! Not modelled: Jepsen's plots and lag; `:debug-topic-partitions`.
+//! Jepsen's plots, its lag analysis and `:debug-topic-partitions` are not modeled.
 
 mod edn;
 mod judge;
@@ -45,78 +46,80 @@ pub use judge::{Anomaly, HistoryCounts, JudgeOptions, Judgement, Validity, judge
 pub use read::ReadHistory;
 pub use record::record;
 
-/// Operations in the order of their completions, and what the history says of its topics.
+/// A list of operations in completion order, with metadata about the topics and the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
     pub operations: Vec<Operation>,
-    /// The keys as the file has them. A key is one partition of one topic.
+    /// The keys as they appear in the file. In a Jepsen history, a key identifies one topic partition.
     pub keys: Vec<Scalar>,
-    /// The names of keys, such as `orders-0`. Jepsen's own histories have none.
+    /// The partition name for each key, such as `orders-0`. Histories written by Jepsen have no names.
     pub names: BTreeMap<Key, String>,
-    /// Strings and other values that are no numbers.
+    /// The table of strings and other non-numeric values.
     pub texts: Vec<String>,
-    /// The offsets whose records retention, compaction or a deletion removed, as ranges without their ends. `None`: the history does not
-    /// say what was removed.
+    /// The half-open ranges of offsets that were removed by retention, compaction or deletion, or `None` if the history does not
+    /// contain this information.
     pub removed: Option<BTreeMap<Key, Vec<(u64, u64)>>>,
-    /// What the settings of the run do not promise.
+    /// The anomalies that the run's configuration does not rule out.
     pub unpromised: Vec<Unpromised>,
-    /// What disturbed the clients, for whoever reads the file.
+    /// The injected faults, which are included only for people who read the file.
     pub faults: Vec<(Moment, String)>,
 }
 
-/// An index in [`History::keys`].
+/// An index into [`History::keys`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Key(pub u32);
 
-/// A value of a record, or a key.
+/// A record value or a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Scalar {
     Number(i64),
-    /// An index in [`History::texts`].
+    /// An index into [`History::texts`].
     Text(u32),
 }
 
-/// An anomaly that the settings allow.
+/// An anomaly that the run's configuration allows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unpromised {
-    /// Jepsen's name, without its colon.
+    /// Jepsen's name for the anomaly, without the leading colon.
     pub anomaly: String,
     pub why: String,
-    /// `None`: in all partitions.
+    /// The partitions in which the anomaly is allowed, or `None` for all partitions.
     pub keys: Option<Vec<Key>>,
 }
 
-/// One call of a client, from its invocation to its completion.
+/// A single client call, from invocation to completion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
-    /// Jepsen's number of the client. It has one operation at a time.
+    /// The Jepsen process number of the client. A process runs one operation at a time.
     pub process: i64,
     pub function: Function,
     pub outcome: OperationOutcome,
     pub invoked: Moment,
     pub completed: Moment,
-    /// What was sent and read, in order. For an operation that never completed: what it tried to send.
+    /// The records that the operation sent and read, in order. If the operation never completed, these are the records that it
+    /// tried to send.
     pub actions: Vec<Action>,
-    /// The keys that an `:assign` or `:subscribe` names; for others those that a rebalance moved meanwhile.
+    /// For `:assign` and `:subscribe`, the requested keys. For other operations, the keys that a rebalance moved during the
+    /// operation.
     pub keys: Vec<Key>,
-    /// An `:assign` that seeks to the beginning.
+    /// Whether the operation is an `:assign` that seeks to the beginning.
     pub starts_anew: bool,
-    /// The client's name, an index in [`History::texts`].
+    /// The client's name, as an index into [`History::texts`].
     pub client: Option<u32>,
-    /// The line of its completion in the file that it was read from, else 0.
+    /// The line number of the operation's completion, or 0 if the history was not read from a file.
     pub line: u64,
 }
 
-/// A place in the order of a history.
+/// A position in a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
-    /// Strictly growing in the operations of one process.
+    /// A sequence number that strictly increases across the operations of each process.
     pub order: u64,
-    /// In ns.
+    /// The time in nanoseconds.
     pub time: u64,
 }
 
-/// What an operation does (`:f`).
+/// The type of an operation (`:f`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
     Send,
@@ -124,17 +127,17 @@ pub enum Function {
     Transaction,
     Assign,
     Subscribe,
-    /// `:crash` and others, which no anomaly looks at.
+    /// Any function that the checker ignores, such as `:crash`.
     Other,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OperationOutcome {
-    /// It took place.
+    /// The operation took effect.
     Ok,
-    /// It surely did not take place.
+    /// The operation definitely did not take effect.
     Fail,
-    /// It may have taken place.
+    /// The operation may or may not have taken effect.
     Info,
 }
 
@@ -144,15 +147,15 @@ pub struct Action {
     pub is_read: bool,
     pub key: Key,
     pub value: Scalar,
-    /// `None`: the client did not learn it.
+    /// The record's offset, or `None` if the client did not receive an offset.
     pub offset: Option<u64>,
 }
 
-/// Why a history cannot be read beyond a line.
+/// An error that stopped the parsing of a history.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[error("line {line}: {message}")]
 pub struct HistoryError {
-    /// From 1.
+    /// The one-based line number of the error.
     pub line: u64,
     pub message: String,
 }
@@ -186,7 +189,7 @@ impl OperationOutcome {
 }
 
 impl History {
-    /// A key's name: `orders-0`, or `key 0` where the history has no names.
+    /// Returns the name of a key, such as `orders-0`. If the history has no names, the result has the form `key 0`.
     #[must_use]
     pub fn key_name(&self, key: Key) -> String {
         self.names.get(&key).cloned().unwrap_or_else(|| {
@@ -195,7 +198,7 @@ impl History {
         })
     }
 
-    /// A value as the file has it.
+    /// Formats a value as it appears in the file.
     #[must_use]
     pub fn scalar(&self, scalar: Scalar) -> String {
         match scalar {
@@ -205,7 +208,7 @@ impl History {
     }
 }
 
-/// Sorts ranges, and joins those that touch.
+/// Sorts ranges and merges those that overlap or are adjacent.
 fn joined(ranges: &mut Vec<(u64, u64)>) {
     ranges.sort_unstable();
     let mut joined: Vec<(u64, u64)> = Vec::new();

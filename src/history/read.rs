@@ -1,6 +1,6 @@
-//! Reads a history in Jepsen's EDN.
+//! Parses a history in Jepsen's EDN format.
 //!
-//! Of a history that is broken somewhere, everything before that line is kept, so that it can be judged.
+//! If the file contains an error, the parser keeps everything before the error, so that the valid prefix can still be checked.
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -8,19 +8,20 @@ use std::io::Read;
 use super::edn::{Bracket, Token, Tokens};
 use super::{Action, Function, History, HistoryError, Key, Moment, Operation, OperationOutcome, Scalar, Unpromised, joined};
 
-/// The judge numbers operations and records with 32 bits.
+/// The maximum combined number of operations and records. The checker uses 32-bit indexes for both.
 const RECORDS_MAX: u64 = 2_000_000_000;
 
-/// A history as far as it could be read.
+/// The result of parsing a history, which may be incomplete.
 #[derive(Clone, Debug, Default)]
 pub struct ReadHistory {
     pub history: History,
-    /// Why reading ended before the end of the file.
+    /// The error that stopped parsing before the end of the file, if any.
     pub error: Option<HistoryError>,
 }
 
 impl History {
-    /// Reads a history: maps, one after the other or in one vector. Keys of a map that mean nothing to the judge are passed over.
+    /// Parses a history, which is either a sequence of EDN maps or a single vector of maps. Map keys that the checker does not use
+    /// are ignored.
     pub fn read(input: impl Read) -> ReadHistory {
         let mut reader = Reader {
             tokens: Tokens::new(input),
@@ -42,11 +43,11 @@ struct Reader<R> {
     history: History,
     known_keys: BTreeMap<Scalar, Key>,
     known_texts: BTreeMap<Vec<u8>, u32>,
-    /// The operation that each process waits for.
+    /// The pending operation of each process.
     invoked: BTreeMap<i64, Operation>,
-    /// The maps read so far, which are in order.
+    /// The number of maps parsed so far, which defines their order.
     count: u64,
-    /// Operations and their records.
+    /// The combined number of operations and records parsed so far.
     records: u64,
 }
 
@@ -57,19 +58,19 @@ enum EntryType {
     Completion(OperationOutcome),
 }
 
-/// What one map says.
+/// The contents of one EDN map.
 #[derive(Debug, Default)]
 struct Entry {
     line: u64,
     time: u64,
-    /// `Some(None)`: no client, but what disturbs them.
+    /// The process number. `Some(None)` means a process that is not a client, such as the nemesis.
     process: Option<Option<i64>>,
     entry_type: Option<EntryType>,
     function: Option<Function>,
-    /// A note that `write` made.
+    /// The kind of Tribunal annotation, if the entry is one.
     note: Option<Note>,
     value: EntryValue,
-    /// Why the value is none of a client's operation. The nemesis may have such values.
+    /// The reason that the value is not valid for a client operation. Nemesis entries may have arbitrary values.
     value_error: Option<HistoryError>,
     rebalanced: Vec<Key>,
     starts_anew: bool,
@@ -83,7 +84,7 @@ struct EntryValue {
     form: Option<Form>,
 }
 
-/// The kinds of operations with which a run says more of itself than Jepsen's checker asks for.
+/// The kinds of annotation that Tribunal adds to a history, beyond what Jepsen's checker needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Note {
     Names,
@@ -91,7 +92,7 @@ enum Note {
     NotPromised,
 }
 
-/// A value as a tree. Only notes are read so, which are small.
+/// An EDN value parsed as a tree. Only small values, such as annotations, are parsed this way.
 #[derive(Debug)]
 enum Form {
     Nil,
@@ -109,11 +110,11 @@ impl<R: Read> Reader<R> {
                     let entry = self.entry()?;
                     self.add(entry)?;
                 }
-                // All maps may stand in one vector.
+                // The maps may be wrapped in a single top-level vector.
                 Token::Open(Bracket::Vector | Bracket::List) if self.tokens.depth() == 1 => {}
                 Token::Close => {}
                 _ => {
-                    let help = "an operation is expected, such as {:process 0, :type :invoke, :f :poll, :value [[:poll]]}";
+                    let help = "expected an operation, such as {:process 0, :type :invoke, :f :poll, :value [[:poll]]}";
                     return Err(self.tokens.error(help));
                 }
             }
@@ -141,7 +142,7 @@ impl<R: Read> Reader<R> {
                     entry.process = Some(match self.tokens.next()? {
                         Token::Number(process) => Some(process),
                         Token::Keyword => None,
-                        _ => return Err(self.tokens.error("`:process` is a number, or a keyword such as :nemesis")),
+                        _ => return Err(self.tokens.error("`:process` must be a number or a keyword such as :nemesis")),
                     });
                 }
                 b"type" => entry.entry_type = Some(self.entry_type()?),
@@ -195,22 +196,22 @@ impl<R: Read> Reader<R> {
             b"ok" if is_keyword => Ok(EntryType::Completion(OperationOutcome::Ok)),
             b"fail" if is_keyword => Ok(EntryType::Completion(OperationOutcome::Fail)),
             b"info" if is_keyword => Ok(EntryType::Completion(OperationOutcome::Info)),
-            _ => Err(self.tokens.error("`:type` is one of :invoke, :ok, :fail and :info")),
+            _ => Err(self.tokens.error("`:type` must be :invoke, :ok, :fail or :info")),
         }
     }
 
-    /// The value of an operation: keys, or actions.
+    /// Parses the `:value` of an operation, which is a list of either keys or actions.
     fn value(&mut self, entry: &mut Entry) -> Result<(), HistoryError> {
         let depth = self.tokens.depth();
         match self.tokens.next()? {
             Token::Open(Bracket::Vector | Bracket::List | Bracket::Set) => {}
             Token::Open(Bracket::Map) => return self.tokens.skip_to(depth),
-            Token::Close | Token::End => return Err(self.tokens.error("`:value` has no value")),
+            Token::Close | Token::End => return Err(self.tokens.error("expected a value after `:value`")),
             _ => return Ok(()),
         }
         if let Err(error) = self.keys_or_actions(&mut entry.value, depth) {
             entry.value_error = Some(error);
-            // Fails again if the file itself is broken there.
+            // Skipping fails too if the EDN syntax itself is invalid.
             self.tokens.skip_to(depth)?;
         }
         Ok(())
@@ -230,7 +231,7 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// The rest of a vector that begins with `:send` or `:poll`.
+    /// Parses the rest of a vector that starts with `:send` or `:poll`.
     fn action(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
         let depth = self.tokens.depth() - 1;
         let is_keyword = self.tokens.next()? == Token::Keyword;
@@ -242,7 +243,7 @@ impl<R: Read> Reader<R> {
         self.tokens.skip_to(depth)
     }
 
-    /// `k v` or `k [offset v]`.
+    /// Parses the arguments of a send, which have the form `k v` or `k [offset v]`.
     fn sent(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
         let token = self.tokens.next()?;
         let key = self.scalar(token)?;
@@ -255,12 +256,12 @@ impl<R: Read> Reader<R> {
         Ok(())
     }
 
-    /// Nothing, or `{k [[offset v] …] …}`.
+    /// Parses the result of a poll, which is either absent or has the form `{k [[offset v] …] …}`.
     fn polled(&mut self, actions: &mut Vec<Action>) -> Result<(), HistoryError> {
         match self.tokens.next()? {
             Token::Open(Bracket::Map) => {}
             Token::Close | Token::Nil => return Ok(()),
-            _ => return Err(self.tokens.error("[:poll …] has a map from keys to vectors of [offset value]")),
+            _ => return Err(self.tokens.error("expected a map from keys to vectors of [offset value] after :poll")),
         }
         loop {
             let key = match self.tokens.next()? {
@@ -269,7 +270,7 @@ impl<R: Read> Reader<R> {
             };
             let key = self.key_of(key);
             if !matches!(self.tokens.next()?, Token::Open(Bracket::Vector | Bracket::List)) {
-                return Err(self.tokens.error("what was read of a key is a vector of [offset value]"));
+                return Err(self.tokens.error("expected a vector of [offset value] pairs for the polled key"));
             }
             loop {
                 match self.tokens.next()? {
@@ -278,29 +279,29 @@ impl<R: Read> Reader<R> {
                         let (offset, value) = self.offset_and_value()?;
                         actions.push(Action { is_read: true, key, value, offset });
                     }
-                    _ => return Err(self.tokens.error("a record that was read is [offset value]")),
+                    _ => return Err(self.tokens.error("expected a polled record of the form [offset value]")),
                 }
             }
         }
     }
 
-    /// The rest of `[offset v]`.
+    /// Parses the rest of an `[offset v]` pair.
     fn offset_and_value(&mut self) -> Result<(Option<u64>, Scalar), HistoryError> {
         let offset = match self.tokens.next()? {
             // Kafka's producer reports an unknown offset as -1.
             Token::Number(offset) => u64::try_from(offset).ok(),
             Token::Nil => None,
-            _ => return Err(self.tokens.error("an offset is a number or nil")),
+            _ => return Err(self.tokens.error("an offset must be a number or nil")),
         };
         let token = self.tokens.next()?;
         let value = self.scalar(token)?;
         match self.tokens.next()? {
             Token::Close => Ok((offset, value)),
-            _ => Err(self.tokens.error("expected [offset value], and there is more")),
+            _ => Err(self.tokens.error("expected [offset value], but found extra elements")),
         }
     }
 
-    /// The keys in `[{:keys [k …]} …]`.
+    /// Parses a rebalance log of the form `[{:keys [k …]} …]` and returns its keys.
     fn rebalance_log(&mut self) -> Result<Vec<Key>, HistoryError> {
         let mut keys = Vec::new();
         let Form::Sequence(rebalances) = self.form()? else { return Ok(keys) };
@@ -314,7 +315,7 @@ impl<R: Read> Reader<R> {
         Ok(keys)
     }
 
-    /// The next form as a tree. It is at most as deep as the tokens allow.
+    /// Parses the next form as a tree. The tokenizer's nesting limit bounds the recursion.
     fn form(&mut self) -> Result<Form, HistoryError> {
         let token = self.tokens.next()?;
         self.form_of(token)
@@ -344,8 +345,8 @@ impl<R: Read> Reader<R> {
         match token {
             Token::Number(number) => Ok(Scalar::Number(number)),
             Token::Keyword | Token::Text | Token::Other => Ok(Scalar::Text(self.text())),
-            Token::Nil => Err(self.tokens.error("nil stands where a key or a value is expected")),
-            Token::Open(_) | Token::Close | Token::End => Err(self.tokens.error("a key or a value is expected here")),
+            Token::Nil => Err(self.tokens.error("expected a key or a value, but found nil")),
+            Token::Open(_) | Token::Close | Token::End => Err(self.tokens.error("expected a key or a value")),
         }
     }
 
@@ -362,13 +363,13 @@ impl<R: Read> Reader<R> {
 }
 
 impl<R> Reader<R> {
-    /// Takes up a map: an invocation waits for its completion.
+    /// Adds a parsed map to the history. An invocation stays pending until its completion is parsed.
     fn add(&mut self, entry: Entry) -> Result<(), HistoryError> {
         let error = |message: String| Err(HistoryError { line: entry.line, message });
         self.count += 1;
         self.records += entry.value.actions.len() as u64 + 1;
         if self.records > RECORDS_MAX {
-            return error(format!("a history of more than {RECORDS_MAX} operations and records cannot be judged"));
+            return error(format!("the history is too large to check: it has more than {RECORDS_MAX} operations and records"));
         }
         let Some(process) = entry.process else { return error("this operation has no `:process`".to_owned()) };
         let Some(process) = process else {
@@ -404,19 +405,19 @@ impl<R> Reader<R> {
             (EntryType::Invocation, Some(waiting)) => {
                 let line = waiting.line;
                 self.invoked.insert(process, waiting);
-                return error(format!("process {process} begins an operation before that of line {line} has completed"));
+                return error(format!("process {process} invokes an operation before its operation on line {line} has completed"));
             }
             (EntryType::Completion(_), None) => {
-                return error(format!("process {process} completes an operation that it has not begun"));
+                return error(format!("process {process} completes an operation that it never invoked"));
             }
             (EntryType::Completion(outcome), Some(waiting)) => {
                 if waiting.function != function {
                     let (line, begun, ended) = (waiting.line, waiting.function.word(), function.word());
                     self.invoked.insert(process, waiting);
-                    return error(format!("process {process} completes :{ended}, and has begun :{begun} in line {line}"));
+                    return error(format!("process {process} completes :{ended}, but it invoked :{begun} on line {line}"));
                 }
                 (operation.invoked, operation.outcome) = (waiting.invoked, outcome);
-                // A client that crashed may say nothing of what it had tried to send.
+                // The completion from a crashed client may omit the records that the client tried to send.
                 if operation.actions.is_empty() && outcome != OperationOutcome::Ok {
                     operation.actions = waiting.actions;
                 }
@@ -427,7 +428,7 @@ impl<R> Reader<R> {
         Ok(())
     }
 
-    /// Operations that never completed may have taken place.
+    /// Adds the operations that never completed, with an unknown outcome.
     fn end(&mut self) {
         for (_, mut operation) in std::mem::take(&mut self.invoked) {
             operation.completed.order = u64::MAX;
@@ -493,7 +494,7 @@ impl Form {
         if let Self::Scalar(scalar) = self { Some(*scalar) } else { None }
     }
 
-    /// `[from end]`.
+    /// Parses a range of the form `[from end]`.
     fn range(&self) -> Option<(u64, u64)> {
         let Self::Sequence(ends) = self else { return None };
         let end = |index: usize| match ends.get(index)?.scalar()? {

@@ -1,6 +1,6 @@
-//! Writes a history in Jepsen's EDN: one operation a line, in the order in which they happened.
+//! Writes a history in Jepsen's EDN format, with one entry per line in chronological order.
 //!
-//! What Jepsen's checker does not ask for stands in operations of `:nemesis`, which it passes over.
+//! Tribunal's own annotations are written as `:nemesis` operations, which Jepsen's checker ignores.
 
 use std::fmt::Write as _;
 use std::io::{self, Write};
@@ -8,12 +8,12 @@ use std::io::{self, Write};
 use super::{Action, Function, History, Key, Moment, Operation, OperationOutcome, Scalar};
 
 impl History {
-    /// Writes it. Errors: those of `out`.
+    /// Writes the history to `out` as EDN. Returns any I/O error from `out`.
     pub fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let mut entries: Vec<(Moment, i64, Line<'_>)> = Vec::with_capacity(self.operations.len() * 2 + self.faults.len());
         for operation in &self.operations {
             entries.push((operation.invoked, operation.process, Line::Invocation(operation)));
-            // One that never completed has no second line.
+            // An operation that never completed has no completion line.
             if operation.completed.order < u64::MAX {
                 entries.push((operation.completed, operation.process, Line::Completion(operation)));
             }
@@ -75,7 +75,8 @@ impl History {
         notes
     }
 
-    /// `outcome`: that of a completion, which also has what the operation learned.
+    /// Formats an operation's invocation if `outcome` is `None`. Otherwise, formats the completion, which includes the operation's
+    /// results.
     fn put_operation(&self, line: &mut String, operation: &Operation, outcome: Option<OperationOutcome>) {
         let function = operation.function.word();
         let entry_type = outcome.map_or("invoke", OperationOutcome::word);
@@ -98,7 +99,7 @@ impl History {
         }
     }
 
-    /// Reads that follow one another are one poll.
+    /// Formats a list of actions, combining consecutive reads into one poll.
     fn put_actions(&self, line: &mut String, actions: &[Action], is_complete: bool) {
         line.push('[');
         let mut space = "";
@@ -121,7 +122,7 @@ impl History {
     }
 
     fn put_reads(&self, line: &mut String, reads: &[Action]) {
-        // A map names each key once. The records of a key keep their order.
+        // Group the reads by key, because each key can appear only once in the map. The records for each key keep their order.
         let mut reads: Vec<&Action> = reads.iter().collect();
         reads.sort_by_key(|read| read.key);
         line.push_str("[:poll {");

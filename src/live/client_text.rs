@@ -1,4 +1,4 @@
-//! The records and consumers of a live session as keys of a scenario.
+//! Formats the records and consumers of a live session as scenario keys.
 
 use super::script::quoted;
 use crate::event::TransactionCall;
@@ -7,47 +7,48 @@ use crate::event::TransactionCall;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordText {
     pub key: Option<String>,
-    /// `None` for a tombstone.
+    /// The record value, or `None` for a tombstone.
     pub value: Option<String>,
-    /// `None`: the partitioner decides.
+    /// The target partition, or `None` to let the partitioner choose.
     pub partition: Option<u32>,
-    /// In order.
+    /// The record headers, in order.
     pub headers: Vec<(String, String)>,
 }
 
-/// A consumer to start.
+/// The settings of a consumer to start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReaderText {
-    /// The group, in which it subscribes to the topic; `None`: the partitions are assigned.
+    /// The consumer group in which to subscribe to the topic, or `None` to assign partitions manually.
     pub group: Option<String>,
     pub topic: String,
-    /// The partitions to assign without a group.
+    /// The partitions to assign if the consumer has no group.
     pub partitions: Vec<u32>,
-    /// The start position in the form of `from`; `None`: `auto.offset.reset` decides.
+    /// The start position in the syntax of the `from` key, or `None` to use `auto.offset.reset`.
     pub from: Option<String>,
-    /// Kafka's keys.
+    /// The consumer's Kafka configuration.
     pub config: Vec<(String, String)>,
-    /// Whether its application takes 1 ms for each record, so that it can be stopped between two.
+    /// Whether the application takes 1 ms to process each record, which allows the consumer to be stopped between records.
     pub is_slow: bool,
 }
 
-/// The key `config`; `None` without any keys.
+/// Formats the `config` key, or returns `None` if the configuration is empty.
 pub(super) fn config_key(config: &[(String, String)]) -> Option<String> {
     let pairs = config.iter().map(|(key, value)| format!("{} = {}", quoted(key), quoted(value)));
     (!config.is_empty()).then(|| format!("config = {{ {} }}", pairs.collect::<Vec<_>>().join(", ")))
 }
 
-/// The value of `call` in a scenario.
+/// Returns the value of the scenario key `call` for a transaction call.
 ///
 /// # Panics
-/// For a call with an argument.
+///
+/// Panics if the call takes an argument.
 pub(super) fn call_word(call: TransactionCall) -> &'static str {
     match call {
         TransactionCall::Init => "init",
         TransactionCall::Begin => "begin",
         TransactionCall::Commit => "commit",
         TransactionCall::Abort => "abort",
-        TransactionCall::Send | TransactionCall::SendOffsets => panic!("{} has an argument", call.text()),
+        TransactionCall::Send | TransactionCall::SendOffsets => panic!("the call {} requires an argument", call.text()),
     }
 }
 

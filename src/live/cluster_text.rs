@@ -1,4 +1,4 @@
-//! The part of a session's text that does not come from its commands: the cluster.
+//! The cluster definition in a session's scenario text. The rest of the text is generated from the session's commands.
 
 use toml::Table;
 
@@ -6,29 +6,30 @@ use crate::ids::{BrokerId, ProcessId};
 use crate::scenario::{Line, Mistake, Scenario, read_time, time_text};
 use crate::time::{Duration, Timestamp};
 
-/// The cluster of a session.
+/// The cluster definition of a session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterText {
     pub(super) story: String,
-    /// The tables of the cluster, beginning with keys of the scenario itself.
+    /// The TOML that defines the cluster, starting with the scenario's top-level keys.
     pub(super) tables: String,
-    /// The names of `[[topics]]`.
+    /// The names of the topics in `[[topics]]`.
     pub(super) topics: Vec<String>,
-    /// The names of its regions, and its own at the end of a line. Faults mean those, so no application gets one.
+    /// The names of the cluster's regions, and the name of the cluster's own end of a `[line]`. Faults refer to these names, so
+    /// external clients cannot use them.
     pub(super) places: Vec<String>,
-    /// The applications that regions name, and the one at the other end of the line.
+    /// The external clients that are listed in regions, and the client at the other end of the `[line]`.
     pub(super) expected: Vec<String>,
-    /// `[[faults]]`
+    /// The scenario's `[[faults]]` tables as TOML.
     pub(super) faults: String,
     pub(super) fault_count: usize,
-    /// How far the wall clocks are ahead of those of simulated runs, in µs.
+    /// The offset of the session's wall clocks from the wall clock of an ordinary simulated run, in µs.
     pub(super) ahead_us: i64,
-    /// The servers, with how far their clocks are ahead of the others and how much too fast they run.
+    /// The name, clock offset and clock drift of each server.
     clocks: Vec<(String, i64, i32)>,
 }
 
 impl ClusterText {
-    /// `[[clocks]]` of the servers, and of clients with these names.
+    /// Formats the `[[clocks]]` tables for the servers and the given clients.
     pub(super) fn clocks<'c>(&'c self, clients: impl Iterator<Item = &'c str>) -> String {
         if self.ahead_us == 0 {
             return String::new();
@@ -45,7 +46,7 @@ impl ClusterText {
 }
 
 impl Default for ClusterText {
-    /// Three brokers of `tribunal shell`.
+    /// Returns the three-broker cluster that `tribunal shell` uses.
     fn default() -> Self {
         let tables = "profile = \"kafka\"\n\n[cluster]\nbrokers = 3\nconfig = { \"auto.create.topics.enable\" = true }\n";
         let story = "A session of `tribunal shell`.".to_owned();
@@ -63,27 +64,28 @@ impl Default for ClusterText {
     }
 }
 
-/// Three brokers for applications.
+/// The default three-broker cluster for external clients.
 const SERVED: &str = "profile = \"kafka\"\ncluster = { brokers = 3 }";
 
-/// The settings of served brokers, unless the scenario has others.
+/// The default broker settings for `tribunal serve`, which a scenario can override.
 ///
-/// The second is not Kafka's default, with which a group waits three seconds for more members when its first one joins. Neither is
-/// `default.replication.factor`: with one replica a topic that an application creates on demand would be gone with the first broker that
-/// crashes.
+/// `group.initial.rebalance.delay.ms` differs from Kafka's default, which makes a new group wait three seconds for more members.
+/// `default.replication.factor` is also raised, because an automatically created topic with a single replica would be unavailable
+/// as soon as its broker crashed.
 const SETTINGS: &str = r#"
 "auto.create.topics.enable" = true
 "group.initial.rebalance.delay.ms" = 0
 "#;
 
-/// The latencies of a served cluster, unless the scenario has others: the least possible, since applications and the machine that they
-/// run on have latencies of their own.
+/// The default latencies for `tribunal serve`, which a scenario can override. The values are as low as possible, because real
+/// clients and the host machine add their own latency.
 const LATENCIES: &str = r#"
 network = { latency = ["1us", "1us"] }
 disk = { write = ["0us", "0us"], read = ["0us", "0us"], sync = ["0us", "0us"] }
 "#;
 
-/// What a scenario has besides its cluster, and a session does not: its head, its expected results, and its clients.
+/// The scenario keys that a session ignores because they do not describe the cluster: the metadata, the expected results and the
+/// clients.
 const LEFT_OUT: [&str; 17] = [
     "name",
     "kind",
@@ -105,8 +107,11 @@ const LEFT_OUT: [&str; 17] = [
 ];
 
 impl ClusterText {
-    /// The cluster for applications outside: that of a scenario, or three ordinary brokers. The wall clocks of its servers show `now`.
-    /// Returns also the clients of the scenario that are left out. Errors: a mistake in the scenario.
+    /// Builds the cluster for external clients from a scenario, or uses the default three brokers. The servers' wall clocks start
+    /// at `now`.
+    ///
+    /// Also returns the names of the scenario's clients, which are omitted from the session. Returns an error if the scenario is
+    /// invalid.
     pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), Mistake> {
         let text = scenario.map_or(SERVED, |scenario| &scenario.text);
         let mut root: Table = toml::from_str(text).map_err(|error| super::limits::mistake(error.to_string(), None))?;
@@ -122,7 +127,8 @@ impl ClusterText {
         {
             let replicas = scenario.map_or(3, |scenario| scenario.cluster.brokers.min(3));
             add_missing(config, &format!("{SETTINGS}\"default.replication.factor\" = {replicas}"));
-            // As in the file that comes with Kafka. With its defaults there would be neither groups nor transactions.
+            // Lower the replication of the internal topics, as Kafka's sample configuration does. With the defaults, a small
+            // cluster could support neither groups nor transactions.
             if replicas < 3 {
                 let internal = format!(
                     "\"offsets.topic.replication.factor\" = {replicas}\n\"transaction.state.log.replication.factor\" = {replicas}\n\
@@ -134,8 +140,8 @@ impl ClusterText {
         let faults = root.remove("faults");
         let fault_count = faults.as_ref().and_then(toml::Value::as_array).map_or(0, Vec::len);
         let faults = faults.map(|faults| Table::from_iter([("faults".to_owned(), faults)]).to_string()).unwrap_or_default();
-        // Scenarios promise what the settings of their producers promise. Those of applications are not known, but any of them relies on
-        // this.
+        // A scenario's guarantees normally follow from its producers' settings. The settings of external clients are unknown, so
+        // assume the one guarantee that every application relies on.
         add_missing(&mut root, "expect = { holds = [\"acks-all-durable\"] }");
         let line = scenario.and_then(|scenario| scenario.geography.line.as_ref());
         root.extend(line.map(|line| ("line".to_owned(), line_table(line))));
@@ -154,7 +160,7 @@ impl ClusterText {
         Ok((cluster, left_out))
     }
 
-    /// The same cluster with one more user, who may do everything.
+    /// Adds a super user to the cluster.
     #[must_use]
     pub fn with_super_user(mut self, name: &str) -> Self {
         let mut root: Table = self.tables.parse().unwrap_or_default();
@@ -165,7 +171,7 @@ impl ClusterText {
         self
     }
 
-    /// Lets the faults that wait for an event strike so much later than they say.
+    /// Adds an extra delay to every fault that is triggered by an event.
     #[must_use]
     pub fn with_later_faults(mut self, by: Duration) -> Self {
         if by == Duration::ZERO {
@@ -182,14 +188,14 @@ impl ClusterText {
     }
 }
 
-/// `[line]` with the name of the cluster, since that of a session is `session`.
+/// Builds the `[line]` table with an explicit cluster name, because a session's scenario is always named `session`.
 fn line_table(line: &Line) -> toml::Value {
     let distance = line.distance.map(|distance| ("distance", time_text(distance)));
     let keys = [("from", line.from.clone()), ("to", line.to.clone())].into_iter().chain(distance);
     keys.map(|(key, value)| (key.to_owned(), toml::Value::String(value))).collect::<Table>().into()
 }
 
-/// The machines of regions that are not the cluster's own.
+/// Returns the region members that are external clients rather than part of the cluster.
 fn applications_in_regions(root: &Table, scenario: Option<&Scenario>) -> Vec<String> {
     let servers: Vec<String> =
         scenario.into_iter().flat_map(|scenario| scenario.cluster.servers()).map(|id| id.to_string()).collect();
@@ -198,14 +204,14 @@ fn applications_in_regions(root: &Table, scenario: Option<&Scenario>) -> Vec<Str
     machines.filter(|name| *name != "admin" && !servers.iter().any(|server| server == name)).map(str::to_owned).collect()
 }
 
-/// Adds the keys of a text that a table does not have.
+/// Adds each key from the TOML `text` that `table` does not already contain.
 fn add_missing(table: &mut Table, text: &str) {
     for (key, value) in text.parse::<Table>().unwrap_or_default() {
         table.entry(key).or_insert(value);
     }
 }
 
-/// The names of the servers, with how their clocks differ from the others.
+/// Returns the name, clock offset and clock drift of each server.
 fn clocks_of(scenario: Option<&Scenario>) -> Vec<(String, i64, i32)> {
     let servers: Vec<ProcessId> = match scenario {
         Some(scenario) => scenario.cluster.servers().collect(),

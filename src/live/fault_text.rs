@@ -1,14 +1,12 @@
-//! The text of a fault that is ordered while a cluster runs.
-//!
-//! Called by: `Live::fault`.
+//! Validates the TOML of a fault that is injected into a running cluster.
 
-/// Whether the header of a table stands among keys of TOML.
+/// Returns whether a TOML fragment contains a table header.
 pub(super) fn has_table_header(keys: &str) -> bool {
     let mut before = 0;
     keys.split_inclusive('\n').any(|line| {
         let start = before;
         before += line.len();
-        // A line of an array may begin with a bracket as well, but then what stands before it is not complete.
+        // A line inside an array can also start with a bracket, but in that case the preceding text is not valid TOML on its own.
         line.trim_start().starts_with('[') && keys.get(..start).is_some_and(|keys| keys.parse::<toml::Table>().is_ok())
     })
 }

@@ -1,4 +1,5 @@
-//! What happens to the consumers that stay between commands, and the changes of the cluster that make a command wait.
+//! Collects notifications about background consumers, which keep running between commands, and about cluster changes that can delay
+//! a command.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +7,16 @@ use crate::event::{ClientFact, ControllerFact, Event, Fact, GroupFact, ReplicaFa
 use crate::ids::{Offset, ProcessId, TopicPartition};
 use crate::record::Record;
 
-/// Older news are forgotten: nobody reads thousands of lines after one command.
+/// The maximum number of pending notifications. Further notifications are dropped, because thousands of lines after one command
+/// would not be useful.
 const NEWS_MAX: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct LiveMembers {
     processes: Vec<ProcessId>,
     news: Vec<Event>,
-    /// The records that brokers have sent to them. A session also keeps every record that it sends.
+    /// The records that brokers have sent to the background consumers. Retaining them is acceptable because a session also retains
+    /// every record that it produces.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
 }
 
@@ -26,7 +29,7 @@ impl LiveMembers {
         self.fetched.get(&(partition, offset))
     }
 
-    /// Where the records for this process are kept; `None` if it is not one of these consumers.
+    /// Returns the record store for a process, or `None` if the process is not a background consumer.
     pub(super) fn records_of(&mut self, process: ProcessId) -> Option<&mut BTreeMap<(TopicPartition, Offset), Record>> {
         self.processes.contains(&process).then_some(&mut self.fetched)
     }

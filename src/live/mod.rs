@@ -1,15 +1,16 @@
-//! A live session: a cluster of three brokers that takes commands while it runs, for `tribunal shell`.
+//! A live session is a running cluster that accepts commands. `tribunal shell` uses a session with three brokers.
 //!
-//! Each command takes effect at the next whole millisecond of simulated time after all earlier events. The world then runs until
-//! the command has its response. No time passes between commands.
+//! Each command takes effect at the next whole millisecond of simulated time after all earlier events. The simulation then runs
+//! until the command completes. No simulated time passes between commands.
 //!
-//! Invariant: a saved session ([`Live::save`]) is a scenario that gives the same events with the same seed, except for the text in
-//! `RunStarted`. So each command is first written into the text, then read by the reader of scenarios, and only then executed; and
-//! every client has a `number` in the order in which they were started.
+//! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the same seed, except for the
+//! scenario text in `RunStarted`. To guarantee this, each command is appended to the scenario text and parsed by the scenario
+//! reader before it is executed. Each client also gets an explicit `number` that reflects the order in which the clients were
+//! started.
 //!
-//! [`outside`]: the same cluster by the clock of the wall, with applications that are connected to it.
+//! The [`outside`] module runs a session in real time, with external clients connected to it.
 //!
-//! Not modelled: several commands at one instant.
+//! Two commands can never take effect at the same simulated time.
 
 mod client_text;
 mod cluster_text;
@@ -51,45 +52,46 @@ pub use sent::{Sent, Transacted};
 pub use session_file::Recorded;
 use session_file::SessionWriter;
 
-/// How long a command waits for its response. With default settings every client gives up earlier: a producer after `max.block.ms`
-/// plus `delivery.timeout.ms`, which are three minutes.
+/// The maximum time that a command waits for its result. With default settings, every client times out sooner. For example, a
+/// producer times out after `max.block.ms` plus `delivery.timeout.ms`, which is three minutes.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(200);
-/// How long a new cluster may take until all brokers are unfenced.
+/// The maximum time to wait for all brokers in a new cluster to be unfenced.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A running cluster that takes commands.
+/// A running cluster that accepts commands.
 pub struct Live {
     world: World,
     script: SessionScript,
     admin: ProcessId,
-    /// The responses to the admin client since its last command.
+    /// The responses that the admin client has received since its last command.
     responses: Vec<Response>,
-    /// Every record that a producer was given, by the digest of its content.
+    /// Every record passed to a producer, indexed by the digest of its contents.
     records: BTreeMap<Digest, Arc<SentRecord>>,
-    /// The end of the last fault that has a duration.
+    /// The latest end time of any fault that has a duration.
     faults_end: Instant,
-    /// A buffer for new events.
+    /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
-    /// The consumer that was started last.
+    /// The most recently started consumer.
     reader: Option<ProcessId>,
     /// The records that brokers have sent to `reader`.
     fetched: BTreeMap<(TopicPartition, Offset), Record>,
     observed: Observed,
     members: LiveMembers,
     names: Names,
-    /// The number of admin commands without a response.
+    /// The number of admin commands that are still waiting for a response.
     unanswered: usize,
-    /// The time at which the last command takes effect.
+    /// The time at which the most recent command takes effect.
     last_command_at: Instant,
-    /// Ends the current command when it is set, see [`Live::stop_by`].
+    /// A flag that interrupts the current command when set. See [`Live::stop_by`].
     stop: Arc<AtomicBool>,
-    /// With clients outside: their way in, and the clock of the session.
+    /// The gate that connects external clients and paces the session's clock, if the cluster is being served.
     gate: Option<Box<dyn Gate>>,
-    /// The clients outside by their `client.id`, with their names in the text: a name has neither dots nor spaces.
+    /// The external clients, indexed by `client.id`. Each client also has a name in the scenario text, which cannot contain dots or
+    /// spaces.
     applications: BTreeMap<String, (String, ProcessId)>,
-    /// The events of the start, for the gate that will be opened; `None` without one.
+    /// The startup events, buffered until the gate is opened. The value is `None` if no gate is pending.
     early: Option<Vec<LocatedEvent>>,
-    /// Writes the session file, if there is to be one.
+    /// The writer for the session file, if the session is being recorded.
     writer: Option<SessionWriter>,
 }
 
@@ -102,20 +104,20 @@ impl fmt::Debug for Live {
 /// The result of an admin command.
 #[derive(Clone, Debug)]
 pub struct Answer {
-    /// The error, if there was one; REQUEST_TIMED_OUT without a response.
+    /// The error, if any. A command that received no response reports REQUEST_TIMED_OUT.
     pub code: Option<ErrorCode>,
-    /// All responses to the admin client during the command, in order.
+    /// All responses that the admin client received during the command, in order.
     pub responses: Vec<Response>,
 }
 
 /// The result of [`Live::fault`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Struck {
-    /// The number of the fault for [`Live::end_fault`].
+    /// The fault's number, for use with [`Live::end_fault`].
     pub number: usize,
-    /// The target matched no process, so nothing happened.
+    /// Whether the fault had no effect because its target matched no process.
     pub was_missed: bool,
-    /// The processes that each of its targets matched, in order; for a link fault those of both sides.
+    /// The processes that each of the fault's targets matched, in order. For a link fault, the list covers both sides.
     pub matched: Vec<Vec<ProcessId>>,
 }
 
@@ -123,10 +125,11 @@ impl Live {
     /// Starts a cluster and runs it until all brokers are unfenced.
     #[must_use]
     pub fn start(seed: u64) -> Self {
-        Self::run(SessionScript::new(seed), None).expect("the text of an empty session is a scenario")
+        Self::run(SessionScript::new(seed), None).expect("an empty session is a valid scenario")
     }
 
-    /// Starts a cluster as [`ClusterText`] describes it, which a gate will be opened for. Errors: a mistake in it.
+    /// Starts the cluster that a [`ClusterText`] defines, ready for a gate to be opened. Returns an error if the definition is
+    /// invalid.
     pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, Mistake> {
         Self::run(SessionScript::of_cluster(seed, cluster), Some(Vec::new()))
     }
@@ -139,11 +142,12 @@ impl Live {
         if early.is_some() {
             world.keep_inputs(&scenario, seed);
         }
-        // Those of a served cluster.
+        // Only a served cluster has faults at this point.
         let ends = scenario.faults.iter().map(|fault| {
             let begins = match fault.when {
                 When::At(at) => at,
-                // The reader only compares the length of the run with that of the wait, and with that of the fault.
+                // The trigger time is unknown, but the scenario reader checks the run's duration only against the fault's delay and
+                // duration.
                 When::After(_, wait) => Instant::ZERO.plus(wait),
             };
             begins.plus(fault.lasts.unwrap_or(Duration::ZERO))
@@ -172,7 +176,7 @@ impl Live {
             fetched: BTreeMap::new(),
         };
         let mut up = BrokerSet::EMPTY;
-        // A topic that is created earlier could lack brokers for its replicas.
+        // Wait for all brokers, because a topic created earlier might not have enough brokers for its replicas.
         live.run_until(Instant::ZERO.plus(STARTUP_TIMEOUT), |event| {
             if let Fact::Controller(ControllerFact::BrokerUnfenced { broker, .. }) = &event.fact {
                 up = up.with(*broker);
@@ -182,31 +186,32 @@ impl Live {
         Ok(live)
     }
 
-    /// Lets the caller end a command early: it returns when `stop` is set, and the next command continues from there.
+    /// Registers a flag that interrupts commands. A command returns early when `stop` is set, and the next command resumes from
+    /// that point.
     pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
 
-    /// True time.
+    /// Returns the true simulation time.
     #[must_use]
     pub fn now(&self) -> Instant {
         self.world.now()
     }
 
-    /// The time of the wall clocks that no fault has changed.
+    /// Returns the wall-clock time, ignoring any clock faults.
     #[must_use]
     pub fn wall(&self) -> Timestamp {
         let us = i64::try_from(self.now().0).unwrap_or(i64::MAX).saturating_add(self.script.ahead_us());
         Timestamp(Timestamp::RUN_START.0 + us.div_euclid(1_000))
     }
 
-    /// The step of the next event, which is the number of events so far.
+    /// Returns the step of the next event, which equals the number of events so far.
     #[must_use]
     pub fn next_step(&self) -> Step {
         self.world.next_step()
     }
 
-    /// The failed assertion of a machine that ended the session.
+    /// Returns the message of the failed assertion that ended the session, if any.
     #[must_use]
     pub fn failed_assertion(&self) -> Option<&str> {
         self.world.failed_assertion()
@@ -217,30 +222,30 @@ impl Live {
         self.script.seed()
     }
 
-    /// The leader of the metadata quorum, by its newest election.
+    /// Returns the most recently elected leader of the metadata quorum.
     #[must_use]
     pub fn controller(&self) -> Option<ProcessId> {
         self.world.controller()
     }
 
-    /// Every server and whether it is up: the brokers, then the controllers.
+    /// Returns every server and whether it is up, listing brokers before controllers.
     pub fn servers(&self) -> impl Iterator<Item = (ProcessId, bool)> {
         self.world.processes().filter(|(id, _)| matches!(id, ProcessId::Broker(_) | ProcessId::Controller(_)))
     }
 
-    /// Whether a server is up.
+    /// Returns whether a server is up.
     #[must_use]
     pub fn is_up(&self, process: ProcessId) -> bool {
         self.servers().any(|(server, is_up)| server == process && is_up)
     }
 
-    /// Whether a broker is registered and not fenced.
+    /// Returns whether a broker is registered and unfenced.
     #[must_use]
     pub fn is_unfenced(&self, broker: BrokerId) -> bool {
         self.world.is_unfenced(broker)
     }
 
-    /// Whether the running process of a broker has registered with the controller.
+    /// Returns whether a broker's current incarnation has registered with the controller.
     #[must_use]
     pub fn is_registered(&self, broker: BrokerId) -> bool {
         self.observed.is_registered(broker)
@@ -256,12 +261,12 @@ impl Live {
         self.observed.is_paused(process)
     }
 
-    /// The processes that ended themselves because of an error since the last call.
+    /// Returns the processes that have halted with a fatal error since the last call.
     pub fn take_halts(&mut self) -> Vec<Halt> {
         std::mem::take(&mut self.observed.halts)
     }
 
-    /// The name of a process in the commands of the session: `b1`, `p1`.
+    /// Returns the name that session commands use for a process, such as `b1` or `p1`.
     #[must_use]
     pub fn name_of(&self, process: ProcessId) -> String {
         let client = match process {
@@ -272,51 +277,51 @@ impl Live {
         client.map_or_else(|| process.to_string(), str::to_owned)
     }
 
-    /// Whether the process with this name is up. `None`: there is none, or the name is a role.
+    /// Returns whether the named process is up. Returns `None` if there is no such process or the name refers to a role.
     #[must_use]
     pub fn is_named_up(&self, name: &str) -> Option<bool> {
         self.world.processes().find(|(process, _)| self.name_of(*process) == name).map(|(_, is_up)| is_up)
     }
 
-    /// A record that a producer of this session was given, by the digest of its content.
+    /// Looks up a record produced in this session by the digest of its contents.
     #[must_use]
     pub fn record(&self, digest: Digest) -> Option<&SentRecord> {
         self.records.get(&digest).map(Arc::as_ref)
     }
 
-    /// The disk of a server, also while it is down.
+    /// Returns a server's disk, even if the server is down.
     #[must_use]
     pub fn disk(&self, server: ProcessId) -> &SimDisk {
         self.world.disk(server)
     }
 
-    /// The names of the topics so far, deleted ones included.
+    /// Returns the names of all topics created so far, including deleted topics.
     #[must_use]
     pub fn names(&self) -> &Names {
         &self.names
     }
 
-    /// A record that a broker has sent to the consumer that was started last, or to one that stays.
+    /// Looks up a record that a broker has sent to the most recently started consumer or to a background consumer.
     #[must_use]
     pub fn fetched(&self, partition: TopicPartition, offset: Offset) -> Option<&Record> {
         self.fetched.get(&(partition, offset)).or_else(|| self.members.fetched(partition, offset))
     }
 
-    /// The session as the text of a scenario.
+    /// Returns the session as the text of a scenario file.
     #[must_use]
     pub fn save(&self) -> String {
-        // The reader refuses a fault that ends after the run.
+        // The scenario reader rejects a fault that ends after the run.
         let end = self.now().max(self.faults_end).0;
-        // Runs end at a whole millisecond after the last event.
+        // End the run at the first whole millisecond after the last event.
         self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
-    /// Runs an admin command in the form of `do` in `[[admin]]` until it has its response. Errors: a mistake in the command, which
-    /// then has no effect.
+    /// Runs an admin command, written in the syntax of `do` in `[[admin]]`, and waits for its response. An invalid command returns
+    /// an error and has no effect.
     pub fn order(&mut self, command: &str) -> Result<Answer, Mistake> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
-        // Responses to earlier commands that ended early arrive first.
+        // Responses to earlier, interrupted commands arrive first.
         let mut before = self.unanswered;
         self.unanswered += 1;
         let mut answered = None;
@@ -331,7 +336,8 @@ impl Live {
         Ok(Answer { code, responses: std::mem::take(&mut self.responses) })
     }
 
-    /// Starts a consumer, which reads while the session runs. Returns its name and id. Errors: as for [`Live::order`].
+    /// Starts a consumer that reads while the session runs, and returns its name and process id. Returns the same errors as
+    /// [`Live::order`].
     pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), Mistake> {
         let (id, number) = self.script.next_client('c');
         let keys = reader.as_keys();
@@ -342,14 +348,16 @@ impl Live {
         Ok((id, process))
     }
 
-    /// Starts a consumer that reads until it is stopped, under a name of its own or the next free one. What happens to it is in
-    /// [`Live::take_news`]. Errors: as for [`Live::order`]; the name is taken.
+    /// Starts a background consumer that reads until it is stopped. If `name` is `None`, the consumer gets the next available name.
+    /// [`Live::take_news`] reports the consumer's activity.
+    ///
+    /// Returns an error if the name is taken, in addition to the errors of [`Live::order`].
     pub fn start_member(&mut self, name: Option<&str>, reader: &ReaderText) -> Result<(String, ProcessId), Mistake> {
         let (next, number) = self.script.next_client('c');
         let id = name.map_or(next, str::to_owned);
         if self.script.has_client(&id) {
             let free = self.script.next_client('c').0;
-            return Err(limits::mistake(format!("there is or was a client `{id}`"), Some(format!("`{free}` is free"))));
+            return Err(limits::mistake(format!("the client name `{id}` has already been used in this session"), Some(format!("choose another name, such as `{free}`"))));
         }
         self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys: reader.as_keys() }])?;
         let process = client(number);
@@ -357,26 +365,27 @@ impl Live {
         Ok((id, process))
     }
 
-    /// What the consumers that stay have read and been told, and what changed in the cluster, since the last call.
+    /// Returns the background consumers' records and notifications, and the cluster changes, since the last call.
     pub fn take_news(&mut self) -> Vec<Event> {
         self.members.take_news()
     }
 
-    /// Closes a consumer and runs until it has left its group, if it has one. Errors: as for [`Live::order`].
+    /// Closes a consumer and waits until it has left its group, if it has one. Returns the same errors as [`Live::order`].
     pub fn stop_reader(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), Mistake> {
         self.execute(vec![ScriptEntry::Close { id: id.to_owned() }])?;
-        // Without a group there is no event to wait for.
+        // A consumer without a group emits no event to wait for.
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
         self.run_for(limit, |event| event.process == process && matches!(&event.fact, Fact::Client(ClientFact::GroupLeft { .. })));
         Ok(())
     }
 
-    /// Lets a fault strike now. `action` has the keys of a `[[faults]]` table on one line each, without times. With `ends_by`, the
-    /// key that would have the duration, it lasts until [`Live::end_fault`]. Errors: as for [`Live::order`].
+    /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, one per line and without any times. If
+    /// `ends_by` names the fault's duration key, the fault lasts until [`Live::end_fault`] is called. Returns the same errors as
+    /// [`Live::order`].
     pub fn fault(&mut self, action: &str, ends_by: Option<&'static str>) -> Result<Struck, Mistake> {
         if has_table_header(action) {
-            let message = "a fault has keys alone, and no further table such as [[faults]]".to_owned();
-            return Err(limits::mistake(message, Some("let each fault strike by itself".to_owned())));
+            let message = "a fault can contain only keys, not a table header such as [[faults]]".to_owned();
+            return Err(limits::mistake(message, Some("inject each fault separately".to_owned())));
         }
         let action = self.with_application_names(action);
         let number = self.script.fault_count();
@@ -391,18 +400,19 @@ impl Live {
         Ok(Struck { number, was_missed, matched })
     }
 
-    /// What each fault of the session has done so far, by its number.
+    /// Returns the effects of each fault so far, indexed by fault number.
     #[must_use]
     pub fn fault_effects(&self) -> Vec<FaultEffect> {
         self.world.fault_effects()
     }
 
-    /// Ends a fault now.
+    /// Ends a fault immediately.
     ///
     /// # Panics
-    /// If no fault of this session has this number.
+    ///
+    /// Panics if the session has no fault with this number.
     pub fn end_fault(&mut self, number: usize) {
-        assert!(number < self.script.fault_count(), "fault {number} has struck");
+        assert!(number < self.script.fault_count(), "fault {number} does not exist");
         let at = self.next_command_time();
         self.script.end_fault(number, at);
         self.world.end_fault(number, at);
@@ -410,7 +420,8 @@ impl Live {
         self.run_until(at, |_| false);
     }
 
-    /// Runs until `is_done` returns true, or for `limit`. Returns whether it has, and looks every 10 ms.
+    /// Runs the simulation until `is_done` returns true or `limit` elapses, checking every 10 ms. Returns whether the condition was
+    /// met.
     pub fn wait_until(&mut self, limit: Duration, is_done: impl Fn(&Self) -> bool) -> bool {
         const INTERVAL: Duration = Duration::from_millis(10);
         let end = self.now().plus(limit);
@@ -423,7 +434,8 @@ impl Live {
         true
     }
 
-    /// Runs until these processes have ended, or for `limit`. Returns whether they have; one that is started again counts, too.
+    /// Runs the simulation until all of the given processes have terminated or `limit` elapses, and returns whether they all
+    /// terminated. A process that terminates and then restarts counts as terminated.
     pub fn wait_for_end(&mut self, processes: &[ProcessId], limit: Duration) -> bool {
         let up = self.world.processes().filter(|(process, is_up)| *is_up && processes.contains(process));
         let mut left: Vec<ProcessId> = up.map(|(process, _)| process).collect();
@@ -436,7 +448,8 @@ impl Live {
             })
     }
 
-    /// What the text of the cluster sets for all servers, for a key without effect in a simulated run. `None` if it does not.
+    /// Returns the cluster-wide value of a configuration key from the scenario text, or `None` if the key is not set. Use this for
+    /// keys that have no effect on the simulation itself.
     #[must_use]
     pub fn cluster_setting(&self, key: &str) -> Option<String> {
         let tables: toml::Table = self.script.cluster().tables.parse().ok()?;
@@ -444,19 +457,19 @@ impl Live {
         Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
     }
 
-    /// Whether clients outside take part.
+    /// Returns whether the cluster is being served to external clients.
     #[must_use]
     pub fn is_served(&self) -> bool {
         self.gate.is_some()
     }
 
-    /// Lets simulated time pass.
+    /// Advances simulated time.
     pub fn wait(&mut self, time: Duration) {
         self.run_for(time, |_| false);
     }
 
-    /// Runs to the end of the turn with the first event for which `is_done` returns true, or for `limit`. Returns whether there was
-    /// such an event.
+    /// Runs the simulation until `is_done` returns true for an event or `limit` elapses, and returns whether a matching event
+    /// occurred. The process that emitted the event first finishes handling its current input.
     pub fn run_for(&mut self, limit: Duration, is_done: impl FnMut(&Event) -> bool) -> bool {
         let until = self.next_command_time().plus(limit);
         self.run_until(until, is_done)
@@ -469,7 +482,7 @@ impl Live {
         }
         let mut is_found = false;
         loop {
-            // A command must have taken effect before it ends, or the next one would take effect at the same time.
+            // A command must take effect before it returns. Otherwise, the next command would take effect at the same time.
             let is_over = is_found || self.is_stopped();
             if is_over && self.now() >= self.last_command_at {
                 break;
@@ -487,10 +500,10 @@ impl Live {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Runs the next turn that begins at `until` or before. False if there is none.
+    /// Processes the next input that is due at or before `until`. Returns `false` if there is no such input.
     fn take_turn(&mut self, until: Instant) -> bool {
         let Some(mut turn) = self.world.begin_by(until) else { return false };
-        // Responses are taken from the turns, since events do not have their whole content.
+        // Capture responses from the inputs, because events do not contain the full responses.
         if turn.process() == self.admin {
             self.responses.extend(turn.response().cloned());
         } else if Some(turn.process()) == self.reader {
@@ -503,7 +516,7 @@ impl Live {
         true
     }
 
-    /// Takes the new events of the world. Returns whether `is_done` returned true for one of them.
+    /// Processes the simulator's new events. Returns whether `is_done` returned true for any of them.
     fn observe_events(&mut self, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
         let mut events = std::mem::take(&mut self.events);
         self.world.take_events(&mut events);
@@ -536,16 +549,18 @@ impl Live {
         is_found
     }
 
-    /// The next whole millisecond after all events so far.
+    /// Returns the next whole millisecond after all events so far.
     fn next_command_time(&self) -> Instant {
         Instant((self.now().0 / 1_000 + 1) * 1_000)
     }
 
-    /// Adds entries to the script, reads them as a scenario, and lets the world do what they say. Returns the processes that each
-    /// target of a fault matches, or `None` if they match no process. Such a fault is not added, since `run` refuses a scenario with
-    /// one.
+    /// Appends entries to the script, parses the script as a scenario, and schedules the entries in the simulator.
+    ///
+    /// Returns the processes that each fault target matches, or `None` if a fault matches no process. A fault without a target is
+    /// left out of the script, because `run` would reject the saved scenario.
     fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, Mistake> {
-        // The start of a consumer, for one, does not run the world. Two commands must not have the same time.
+        // Some commands, such as starting a consumer, do not advance the simulation. Advance it here so that no two commands share
+        // the same time.
         if self.now() < self.last_command_at {
             self.run_until(self.last_command_at, |_| false);
         }
@@ -555,16 +570,16 @@ impl Live {
         entries.into_iter().for_each(|entry| self.script.add(at, entry));
         self.note_topics();
         let read = Scenario::read(&self.script.since(at, DURATION_MAX), "session");
-        // A refused entry must leave the text, or every later command would be refused with it.
+        // Remove a rejected entry from the script. Otherwise, the entry would cause every later command to fail.
         let scenario = read.inspect_err(|_| self.script.remove_from(at, size))?;
         if !scenario.faults.is_empty() {
-            // Roles are resolved when the fault strikes, so the world must have reached that time.
+            // Roles are resolved when the fault fires, so advance the simulation to that time first.
             self.run_until(Instant(at.0 - 1), |_| false);
             if scenario.faults.iter().any(|fault| self.world.targets().has_no_target(&fault.action)) {
                 self.script.remove_from(at, size);
                 return Ok(None);
             }
-            // The reader of scenarios refuses this for names. What a role stands for is known only now.
+            // The scenario reader rejects a named process on both sides of a fault, but a role can be resolved only now.
             if let Some(process) = scenario.faults.iter().find_map(|fault| self.world.targets().on_both_sides(&fault.action)) {
                 self.script.remove_from(at, size);
                 let message = format!("`{}` is on both sides of the fault", self.name_of(process));
@@ -591,5 +606,5 @@ fn keep_records(response: &Response, fetched: &mut BTreeMap<(TopicPartition, Off
 }
 
 fn client(number: usize) -> ProcessId {
-    ProcessId::Client(u16::try_from(number).expect("the reader refuses more clients"))
+    ProcessId::Client(u16::try_from(number).expect("the scenario reader limits the number of clients"))
 }

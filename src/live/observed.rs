@@ -1,4 +1,4 @@
-//! What the events of a live session say about its processes.
+//! Tracks the state of a live session's processes from its events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use crate::event::{ControllerFact, Event, Fact, ReplicaFact, WorldFact};
 use crate::ids::{BrokerId, BrokerSet, Incarnation, ProcessId, TopicPartition};
 use crate::time::Instant;
 
-/// A process ended itself because of an error.
+/// A process that halted because of a fatal error.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Halt {
     pub at: Instant,
@@ -19,12 +19,12 @@ pub struct Halt {
 pub(super) struct Observed {
     running: BTreeMap<ProcessId, Incarnation>,
     paused: BTreeSet<ProcessId>,
-    /// The brokers whose running process has registered.
+    /// The brokers whose current incarnation has registered.
     registered: BTreeSet<BrokerId>,
     pub(super) halts: Vec<Halt>,
-    /// The ISR that each leader proposed last.
+    /// The most recent ISR proposed by each partition's leader.
     proposed: BTreeMap<TopicPartition, BrokerSet>,
-    /// The partitions whose ISR was a leader's proposal once.
+    /// The partitions whose ISR has been set by a leader's proposal at least once.
     by_leader: BTreeSet<TopicPartition>,
 }
 
@@ -37,8 +37,9 @@ impl Observed {
         self.registered.contains(&broker)
     }
 
-    /// The members of an ISR in the order in which the controller keeps them. It begins with that of the replicas and takes members
-    /// away; a leader proposes a set, which it sends by broker id (Kafka 4.3.0: a `HashSet` of small numbers).
+    /// Returns the members of an ISR in the order that Kafka's controller stores them. The controller starts with the replica order
+    /// and preserves it when removing members. A leader's proposal is ordered by broker id instead, because Kafka 4.3.0 builds it
+    /// from a `HashSet` of small integers.
     pub(super) fn in_order(&self, partition: TopicPartition, replicas: &[BrokerId], isr: BrokerSet) -> Vec<BrokerId> {
         if self.by_leader.contains(&partition) {
             return isr.iter().collect();
@@ -69,7 +70,7 @@ impl Observed {
             Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) if self.proposed.get(partition) == Some(isr) => {
                 self.by_leader.insert(*partition);
             }
-            // The registration of an earlier process may be committed after the broker has restarted.
+            // The registration of an earlier incarnation may be committed after the broker has restarted.
             Fact::Controller(ControllerFact::BrokerRegistered { broker, incarnation, .. })
                 if self.running.get(&ProcessId::Broker(*broker)) == Some(incarnation) =>
             {

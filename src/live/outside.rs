@@ -1,10 +1,9 @@
-//! A session with clients outside the process: it follows another clock than its own, and applications take part in it.
+//! Sessions with external clients. Such a session is paced by an external clock, and real applications connect to it.
 //!
-//! Each application is a client of the session, in its text as a consumer that does nothing by itself. So it has a name, which faults
-//! and the trace can use, and a saved session keeps the numbers of all clients.
+//! Each external client appears in the session's scenario text as a consumer that does nothing. This placeholder gives the client a
+//! name that faults and the trace can use, and keeps client numbers stable in a saved session.
 //!
-//! Invariant: no time passes in the world that has not passed on the gate's clock, except for the few milliseconds that
-//! [`Pace::until`] allows.
+//! Invariant: simulated time never runs ahead of the gate's clock, except by the few milliseconds that [`Pace::until`] allows.
 
 use std::panic::Location;
 use std::path::Path;
@@ -19,46 +18,48 @@ use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;
 
-/// The I/O layer of a session with real clients: it passes their requests into the world, takes the responses out, and paces
-/// simulated time by its own clock. `tribunal serve` implements it with sockets.
+/// The I/O layer of a session with external clients. A gate passes their requests to the simulator, returns the responses, and
+/// paces simulated time with its own clock. `tribunal serve` implements the gate with sockets.
 pub trait Gate {
-    /// Lets in what came from outside, and takes out what has arrived for it. Waits until the clock has reached the next entry of the
-    /// world or `until`, unless something comes in before. The world must not get beyond `until`.
+    /// Passes incoming requests to the simulator and collects outgoing responses. Blocks until new input arrives, or until the
+    /// clock reaches either the simulator's next scheduled entry or `until`. The simulation must not advance beyond `until`.
     fn exchange(&mut self, world: &mut World, until: Instant) -> Pace;
-    /// An application has its process in the session.
+    /// Notifies the gate that an external client has been assigned a process in the session.
     fn admit(&mut self, name: &str, process: ProcessId);
     /// Called for every event, in order.
     fn observe(&mut self, event: &Event, source: &'static Location<'static>);
-    /// Writes the trace of the session so far. Returns whether it is whole. Errors: the file cannot be written.
+    /// Writes the session's trace so far, and returns whether the trace is complete. Returns an error if the file cannot be
+    /// written.
     fn save(&mut self, file: &Path, run: RunFacts) -> Result<bool, TraceError>;
 }
 
-/// How the session goes on after an exchange.
+/// The result of an exchange, which determines how the session proceeds.
 #[derive(Clone, Debug, Default)]
 pub struct Pace {
-    /// The world may run up to this time.
+    /// The time up to which the simulation may advance.
     pub until: Instant,
-    /// Client applications that have connected and have no process in the session yet, by the names that they want.
+    /// The requested names of newly connected external clients that have no process in the session yet.
     pub newcomers: Vec<String>,
-    /// Something else than the world waits for the caller of [`Live::serve`].
+    /// Whether work outside the simulation is waiting for the caller of [`Live::serve`].
     pub is_called: bool,
 }
 
-/// A step is a number of 32 bits. The rest is for the turns until the session has ended.
+/// The step at which a session ends. Steps are 32-bit numbers, and the remaining range is reserved for events that occur while the
+/// session shuts down.
 const STEPS_MAX: Step = Step(u32::MAX - (1 << 20));
 
-/// How many turns the world takes before the gate is asked again: so many that an exchange costs little, and so few that an answer does
-/// not wait.
+/// The number of inputs that the simulator processes between exchanges with the gate. The value is large enough to amortize the
+/// cost of an exchange, and small enough not to delay responses.
 const TURNS_AT_ONCE: u32 = 32;
 
 impl Live {
-    /// The world as it is now.
+    /// Returns the current state of the simulator.
     #[must_use]
     pub fn world(&self) -> &World {
         &self.world
     }
 
-    /// From now on the session runs by the clock of this gate.
+    /// Attaches a gate, whose clock paces the session from then on.
     pub fn open(&mut self, mut gate: Box<dyn Gate>) {
         for (event, source) in self.early.take().into_iter().flatten() {
             gate.observe(&event, source);
@@ -70,13 +71,15 @@ impl Live {
         }
     }
 
-    /// Runs until the gate calls ([`Pace::is_called`]) or the session is over.
+    /// Runs the session until the gate requests attention ([`Pace::is_called`]) or the session ends.
     pub fn serve(&mut self) {
         self.run_by_gate(super::limits::last_command_time(), &mut |_| false, true);
     }
 
-    /// Writes the trace of a session with applications, which no scenario can repeat. Returns whether it is whole, and `None` for a
-    /// session without them. Errors: the file cannot be written, or the session cannot be a scenario.
+    /// Writes the trace of a session with external clients, which a scenario alone cannot reproduce. Returns whether the trace is
+    /// complete, or `None` if the session has no gate.
+    ///
+    /// Returns an error if the file cannot be written or the session cannot be expressed as a scenario.
     pub fn save_trace(&mut self, file: &Path) -> Option<Result<bool, String>> {
         self.note_topics();
         let run = self.run_facts();
@@ -84,19 +87,20 @@ impl Live {
         Some(run.and_then(|run| gate.save(file, run).map_err(|error| error.to_string())))
     }
 
-    /// The first event of the session as it would be now, with the clients and faults that came later.
+    /// Rebuilds the contents of the session's first event to include the clients and faults that were added later.
     fn run_facts(&self) -> Result<RunFacts, String> {
         run_facts(&self.save(), self.seed()).map_err(|mistake| mistake.to_string())
     }
 
-    /// Whether the session cannot run on: an assertion has ended it, or it has reached the longest time or the most events of a run.
+    /// Returns whether the session has ended, either because an assertion failed or because it reached the maximum duration or
+    /// event count of a run.
     #[must_use]
     pub fn is_over(&self) -> bool {
         let is_full = self.now() >= super::limits::last_command_time() || self.next_step() >= STEPS_MAX;
         self.failed_assertion().is_some() || is_full
     }
 
-    /// As `run_until`. `ends_on_call`: also when the gate calls.
+    /// Like `run_until`, but paced by the gate. If `ends_on_call` is set, the method also returns when the gate requests attention.
     pub(super) fn run_by_gate(&mut self, until: Instant, is_done: &mut dyn FnMut(&Event) -> bool, ends_on_call: bool) -> bool {
         let mut is_found = false;
         while let Some(mut gate) = self.gate.take() {
@@ -116,25 +120,26 @@ impl Live {
             }
             is_found |= self.catch_up(pace.until.min(end), is_done);
             if pace.until >= end && self.world.next_time().is_none_or(|next| next > end) {
-                // Nothing is left to do before the end, which has come.
+                // The end time has been reached, and no work is scheduled before it.
                 self.take_turn(end);
             }
         }
-        // The last answers to applications may have come since.
+        // Process any events from the final responses to external clients.
         is_found | self.observe_events(is_done)
     }
 
-    /// Runs what is due up to a time, or a part of it.
+    /// Processes the inputs that are due by `end`, but may stop early to let the gate run.
     fn catch_up(&mut self, end: Instant, is_done: &mut dyn FnMut(&Event) -> bool) -> bool {
         let mut is_found = false;
         let has_late_answers = self.world.has_late_answers();
         for _ in 0..TURNS_AT_ONCE {
-            // The gate lets the world run ahead of its clock, but not to the end of a delay that begins now.
+            // The gate lets the simulation run slightly ahead of its clock, but the simulation must not skip a response delay that
+            // has just started.
             if !has_late_answers && self.world.has_late_answers() {
                 break;
             }
-            // Only as far as there is something to do: a request that arrives next must not find the world ahead of the clock.
-            // And an answer that has arrived leaves at once.
+            // Advance only as far as there is work to do, so that the next request does not find the simulation ahead of the clock.
+            // Also stop as soon as a response is ready, so that the gate can send it immediately.
             let Some(next) = self.world.next_time().filter(|next| *next <= end && !self.world.has_arrivals()) else { break };
             let is_idle = !self.take_turn(next);
             is_found |= self.observe_events(is_done);
@@ -145,10 +150,11 @@ impl Live {
         is_found
     }
 
-    /// When a command takes effect.
+    /// Returns the time at which a command will take effect.
     ///
-    /// The world runs up to the time of a fault before it strikes, and an application that connects meanwhile changes the text. So with a
-    /// gate it runs there first, while the fault is not in the text yet.
+    /// The simulation must advance to a fault's time before the fault fires, and an external client that connects in the meantime
+    /// changes the scenario text. With a gate, this method therefore advances the simulation first, before the fault is added to
+    /// the text.
     pub(super) fn time_for(&mut self, entries: &[ScriptEntry]) -> Instant {
         let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
         while has_fault && self.gate.is_some() && !self.is_over() {
@@ -162,7 +168,7 @@ impl Live {
         self.next_command_time()
     }
 
-    /// Takes the topics that applications have created into the text, since commands can name only what is in it.
+    /// Adds the topics created by external clients to the scenario text, because commands can refer only to topics in the text.
     pub(super) fn note_topics(&mut self) {
         if self.gate.is_none() {
             return;
@@ -176,8 +182,8 @@ impl Live {
         self.script.set_topics(topics.collect());
     }
 
-    /// The keys of a fault with the names of applications as the text has them. An application that has not connected yet gets its
-    /// process now, so that its very first request can be lost.
+    /// Rewrites a fault's keys to use the scenario names of external clients. A client that has not connected yet is assigned a
+    /// process now, so that the fault can affect its very first request.
     pub(super) fn with_application_names(&mut self, action: &str) -> String {
         let Some(mut gate) = self.gate.take() else { return action.to_owned() };
         let mut text = action.to_owned();
@@ -198,12 +204,13 @@ impl Live {
         text
     }
 
-    /// Gives an application a process. Without room for another client it shares the process of the admin client.
+    /// Assigns a process to an external client. If the session cannot hold another client, the external client shares the admin
+    /// client's process.
     fn admit(&mut self, name: &str) -> ProcessId {
         if let Some((_, process)) = self.applications.get(name) {
             return *process;
         }
-        // Later than all commands, as each has a time of its own.
+        // Choose a time after all existing commands, because every command needs a distinct time.
         let at = Instant(self.next_command_time().0.max(self.last_command_at.plus(Duration::from_millis(1)).0));
         let (id, number) = self.script.next_named(name);
         let text_name = id.clone();
@@ -227,13 +234,13 @@ impl Live {
     }
 }
 
-/// The names of processes in the keys of a fault that can be about clients.
+/// Returns the process names in those keys of a fault that can target clients.
 fn targets_of(action: &str) -> Vec<String> {
     fn strings(value: &toml::Value, into: &mut Vec<String>) {
         match value {
             toml::Value::String(text) => into.push(text.clone()),
             toml::Value::Array(items) => items.iter().for_each(|item| strings(item, into)),
-            // The ends of a link; what else is there are times and messages.
+            // Only the endpoints of a link name processes. The other keys hold times and message types.
             toml::Value::Table(table) => {
                 ["from", "to"].iter().filter_map(|key| table.get(*key)).for_each(|value| strings(value, into));
             }
@@ -252,26 +259,26 @@ fn targets_of(action: &str) -> Vec<String> {
     found
 }
 
-/// The keys of a fault with another name for the client of its `answer`.
+/// Renames the client in a response fault's `client=` filter.
 pub(super) fn with_client_of_answer(action: &str, client: &str, name: &str) -> String {
     let (old, new) = (format!("client={client}"), format!("client={name}"));
     let mut parts = action.split(&old);
     let mut renamed = parts.next().unwrap_or_default().to_owned();
     for rest in parts {
-        // The name may be the beginning of a longer one.
+        // Do not replace a name that is only the prefix of a longer name.
         renamed += if rest.starts_with([',', '"', '\'']) { &new } else { &old };
         renamed += rest;
     }
     renamed
 }
 
-/// Whether this can be a `client.id`, and neither a server nor a role.
+/// Returns whether `name` could be a `client.id` rather than a server or a role.
 fn is_application(name: &str) -> bool {
     let is_server = name.strip_prefix(['b', 'k']).is_some_and(|rest| rest.bytes().all(|digit| digit.is_ascii_digit()));
     !name.is_empty() && !is_server && !crate::scenario::is_reserved(name) && !name.contains(['(', '"', '\\', '*'])
 }
 
-/// The first event of a session with this text. Errors: a mistake in it.
+/// Builds the contents of the first event for a session with the given scenario text. Returns an error if the text is invalid.
 pub(super) fn run_facts(text: &str, seed: u64) -> Result<RunFacts, Mistake> {
     let scenario = Scenario::read(text, "session")?;
     Ok(World::new(&scenario, seed, &[], true).run_facts(&scenario, seed))

@@ -1,5 +1,5 @@
-//! Runs a session with applications again, from the file that [`Live::record_session`](super::Live::record_session) has written:
-//! without the applications, without sockets and without a clock. Each event is compared with that of the session.
+//! Replays a session with external clients from the file that [`Live::record_session`](super::Live::record_session) wrote. The
+//! replay needs no clients, sockets or real clock, and compares every event with the recorded session.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -23,43 +23,44 @@ use crate::trace::sealed::{self, CHECKSUM_BYTES, Unsealed};
 use crate::trace::stream::ends;
 use crate::trace::{PROGRAM, Recorder, Trace};
 
-/// Why a session file cannot be read or run.
+/// An error from reading or replaying a session file.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum SessionError {
-    #[error("cannot be read: {0}")]
+    #[error("cannot read the session file: {0}")]
     Unreadable(String),
-    #[error("no session file: it does not begin with `TRIBSESS`")]
+    #[error("not a session file: expected the file to start with `TRIBSESS`")]
     OtherKind,
-    #[error("a session file of format {format}, written by tribunal {written_by}; this is tribunal {PROGRAM}, which reads format {}", KIND.format)]
+    #[error("unsupported session file format {format} (written by tribunal {written_by}): tribunal {PROGRAM} reads format \
+     {}", KIND.format)]
     OtherFormat { format: u32, written_by: String },
-    #[error("larger than a session file can be")]
+    #[error("the file exceeds the maximum size of a session file")]
     TooLarge,
-    /// In bytes.
-    #[error("truncated: {has} bytes of {wants}")]
+    /// The file is incomplete. Both sizes are in bytes.
+    #[error("the session file is truncated: expected {wants} bytes, but found {has}")]
     Truncated { has: u64, wants: u64 },
-    #[error("damaged: {0}")]
+    #[error("the session file is corrupt: {0}")]
     Damaged(String),
 }
 
-/// A session that can run again.
+/// A recorded session that can be replayed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionFile {
-    /// The version of the program that recorded it. Another one may give other events.
+    /// The version of Tribunal that recorded the session. A different version may produce different events.
     pub written_by: String,
     body: Bytes,
 }
 
-/// A session that has run again.
+/// The result of replaying a session.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Replay {
-    /// As [`Live::save_trace`](super::Live::save_trace) writes it. From `difference` on it is what this program makes of the same inputs,
-    /// as far as they fit.
+    /// The trace, in the form that [`Live::save_trace`](super::Live::save_trace) writes. After `difference`, the trace shows how
+    /// this version of Tribunal handles the recorded inputs, for as long as those inputs remain valid.
     pub trace: Trace,
-    /// The first step whose event is not that of the session.
+    /// The first step at which the replay differs from the recorded session, if any.
     pub difference: Option<Step>,
 }
 
-/// Whether a file begins as a session file does.
+/// Returns whether a file starts with the magic bytes of a session file.
 #[must_use]
 pub fn is_session_file(path: &Path) -> bool {
     let mut magic = [0; 8];
@@ -67,17 +68,17 @@ pub fn is_session_file(path: &Path) -> bool {
 }
 
 impl SessionFile {
-    /// Errors: it cannot be read, or is no whole session file.
+    /// Reads a session file. Returns an error if the file is unreadable or is not a complete session file.
     pub fn read(path: &Path) -> Result<Self, SessionError> {
         let unreadable = |why: io::Error| SessionError::Unreadable(why.to_string());
         let mut file = File::open(path).map_err(unreadable)?;
         let mut bytes = Vec::new();
-        // The file may be a device without an end.
+        // Check the magic bytes first, because the path may be an endless device file.
         file.by_ref().take(KIND.magic.len() as u64).read_to_end(&mut bytes).map_err(unreadable)?;
         if bytes != KIND.magic {
             return Err(SessionError::OtherKind);
         }
-        // Behind the last input comes the text of a scenario.
+        // Allow extra room for the scenario text that follows the last input.
         let bytes_max = BYTES_MAX + scenario::BYTES_MAX + 1_024;
         file.take(bytes_max).read_to_end(&mut bytes).map_err(unreadable)?;
         if bytes.len() as u64 > bytes_max {
@@ -94,10 +95,11 @@ impl SessionFile {
         Ok(Self { written_by, body: Bytes::from(bytes).slice(body) })
     }
 
-    /// Runs the session again. Errors: [`SessionError::Damaged`].
+    /// Replays the session. Returns [`SessionError::Damaged`] if the recorded inputs are invalid.
     pub fn replay(&self) -> Result<Replay, SessionError> {
         let mut outcome = Err(String::new());
-        // The inputs are believed to fit the world. Those of another version may not, and then its assertions fail.
+        // The simulator assumes that its inputs are valid. Inputs recorded by another version may violate its assertions, so catch
+        // any panic.
         let guard = guarded(|| outcome = self.run());
         guard.and(outcome).map_err(SessionError::Damaged)
     }
@@ -105,7 +107,7 @@ impl SessionFile {
     fn run(&self) -> Result<Replay, String> {
         let mut body = &self.body[..];
         let Ok(SessionPart::Input(WorldInput::New { text, seed })) = SessionPart::take(&mut body) else {
-            return Err("it does not begin with a scenario".to_owned());
+            return Err("the recording does not start with a scenario".to_owned());
         };
         let scenario = read(&text)?;
         let world = World::new(&scenario, seed, &[], true);
@@ -115,13 +117,14 @@ impl SessionFile {
         let mut fits = true;
         loop {
             match SessionPart::take(&mut body).map_err(|error| error.to_string())? {
-                // Each event that is still to come has a check value of four bytes, so a wrong number of turns ends soon.
+                // Every remaining event has a four-byte check value, so the remaining file size bounds the work that a corrupt
+                // input count can cause.
                 SessionPart::Input(input) if difference.is_none() => replayed.give(input, body.len() / 4)?,
                 SessionPart::Checks(values) if difference.is_none() => {
                     difference = values.into_iter().find_map(|value| replayed.check(value).err());
                 }
-                // A release that corrects the cluster gives other events. What its applications did then is shown all the same, until
-                // an input names what is not there.
+                // A release that fixes a bug in the cluster produces different events. Keep replaying the clients' inputs anyway,
+                // until an input refers to something that does not exist.
                 SessionPart::Input(input) if fits => {
                     let mut given = Ok(());
                     let events_max = body.len() / 4 + EVENTS_MORE;
@@ -143,34 +146,34 @@ impl SessionFile {
     }
 }
 
-/// How many events the last inputs of a session may have that this program runs otherwise.
+/// The number of extra events that the remaining inputs may produce after a replay has diverged from the recording.
 const EVENTS_MORE: usize = 100_000;
 
 /// A replay in progress.
 struct Replayed {
     world: World,
-    /// A buffer for new events.
+    /// A reusable buffer for new events.
     events: Vec<LocatedEvent>,
-    /// The events whose check values are still to come.
+    /// The events whose check values have not been read yet.
     unchecked: VecDeque<LocatedEvent>,
     checked: Vec<LocatedEvent>,
-    /// For [`check_value`].
+    /// A scratch buffer for [`check_value`].
     buffer: Vec<u8>,
 }
 
 impl Replayed {
-    /// Lets the world do what it did in the session. At most `events_max` events may be unchecked then.
+    /// Applies a recorded input to the simulator. Fails if more than `events_max` events are left unchecked.
     fn give(&mut self, input: WorldInput, events_max: usize) -> Result<(), String> {
         match input {
             WorldInput::Entries { count } => {
                 for _ in 0..count {
-                    let next = self.world.next_time().ok_or("the world has come to its end before the session")?;
+                    let next = self.world.next_time().ok_or("the simulation ended before the recorded session did")?;
                     self.advance(next, events_max)?;
                 }
             }
             WorldInput::Until { end, count } => {
                 for _ in 0..count {
-                    // Nothing is left to do until then.
+                    // Stop if no more work is scheduled before `end`.
                     if !self.advance(end, events_max)? {
                         break;
                     }
@@ -185,29 +188,29 @@ impl Replayed {
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
             WorldInput::Grow { text, from } => self.world.grow(&read(&text)?, from),
             WorldInput::EndFault { fault, at } => self.world.end_fault(usize::from(fault.0), at),
-            WorldInput::Tell { .. } | WorldInput::New { .. } => return Err("an input is in a wrong place".to_owned()),
+            WorldInput::Tell { .. } | WorldInput::New { .. } => return Err("the recording contains an input at an invalid position".to_owned()),
         }
         self.take_events();
         Ok(())
     }
 
-    /// Runs the next turn that begins at `end` or before. False if there is none.
+    /// Processes the next input that is due at or before `end`. Returns `false` if there is no such input.
     fn advance(&mut self, end: Instant, events_max: usize) -> Result<bool, String> {
         let Some(mut turn) = self.world.begin_by(end) else { return Ok(false) };
         self.world.step(&mut turn);
         self.world.end(turn);
         self.take_events();
-        if self.unchecked.len() > events_max { Err("it has fewer events than its turns".to_owned()) } else { Ok(true) }
+        if self.unchecked.len() > events_max { Err("the replay produced more events than the recording contains".to_owned()) } else { Ok(true) }
     }
 
     fn take_events(&mut self) {
         self.world.take_events(&mut self.events);
         self.unchecked.extend(self.events.drain(..));
-        // Their applications are not there.
+        // Discard the responses, because the external clients are not connected during a replay.
         self.world.take_arrivals();
     }
 
-    /// Compares the next event. Errors: the step at which there is another one, or none.
+    /// Compares the next event with its recorded check value. Returns the step as an error if the event differs or is missing.
     fn check(&mut self, value: u32) -> Result<(), Step> {
         let (event, source) = self.unchecked.pop_front().ok_or(self.world.next_step())?;
         let (step, is_same) = (event.step, check_value(&event, &mut self.buffer) == value);
@@ -220,11 +223,11 @@ fn read(text: &str) -> Result<Scenario, String> {
     Scenario::read(text, "session").map_err(|mistake: Mistake| mistake.message)
 }
 
-/// The trace of a session with these events, whose text at its end is this.
+/// Builds a session's trace from its events and its final scenario text.
 fn trace_of(events: &[LocatedEvent], text: &str, seed: u64) -> Result<Trace, String> {
     let run = run_facts(text, seed).map_err(|mistake| mistake.message)?;
     let (Some((first, source)), Some((last, _))) = (events.first(), events.last()) else {
-        return Err("it has no events".to_owned());
+        return Err("the recording contains no events".to_owned());
     };
     let (started, ended) = ends(first, events.len() as u64, last.at, run);
     let mut recorder = Recorder::new(true);

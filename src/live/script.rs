@@ -1,4 +1,4 @@
-//! The commands of a live session as the text of a scenario.
+//! Formats the commands of a live session as a scenario file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -12,25 +12,25 @@ use crate::time::{Duration, Instant};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ScriptEntry {
-    /// `do` of `[[admin]]`.
+    /// The `do` value of an `[[admin]]` table.
     Admin(String),
-    /// A new client; `keys` are lines of TOML.
+    /// A new client. Each element of `keys` is a line of TOML.
     Client { table: ClientTable, id: String, number: usize, keys: Vec<String> },
-    /// An entry of `send` or `do` of a client, without its time.
+    /// An entry in a client's `send` or `do` list, without its time.
     Call { id: String, call: String },
-    /// An entry of `do` of a transactional producer, without its time.
+    /// An entry in a transactional producer's `do` list, without its time.
     Transact { id: String, call: String },
-    /// The time at which a client is closed.
+    /// A command that closes a client.
     Close { id: String },
-    /// The keys of a fault without times, and the key for its duration, if it can end.
+    /// A fault's keys without any times, and the name of its duration key if the fault can be ended.
     Fault { action: String, ends_by: Option<&'static str> },
 }
 
-/// The most that an entry adds to the text besides its own content: the header of a table, times and names of keys.
+/// An upper bound on the bytes that an entry adds to the text beyond its own content, for the table header, times and key names.
 const ENTRY_OVERHEAD: usize = 200;
 
 impl ScriptEntry {
-    /// The most that the entry adds to the length of the text.
+    /// Returns an upper bound on the bytes that the entry adds to the scenario text.
     pub(super) fn size(&self) -> usize {
         ENTRY_OVERHEAD
             + match self {
@@ -43,10 +43,10 @@ impl ScriptEntry {
     }
 }
 
-/// The longest name of an application in characters.
+/// The maximum length of an external client's name, in characters.
 const NAME_MAX: usize = 60;
 
-/// The table of a client.
+/// The scenario table that defines a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ClientTable {
     Producers,
@@ -78,7 +78,7 @@ struct Client {
     stop: Option<Instant>,
     keys: Vec<String>,
     calls: Vec<(Instant, String)>,
-    /// The calls of a transactional producer about its transactions.
+    /// The transaction calls of a transactional producer.
     transactions: Vec<(Instant, String)>,
 }
 
@@ -95,12 +95,12 @@ struct Fault {
 pub(super) struct SessionScript {
     seed: u64,
     cluster: ClusterText,
-    /// The topics of applications, with their numbers of partitions and replicas.
+    /// The topics created by external clients, each with its partition count and replication factor.
     topics: Vec<(String, u32, usize)>,
     admin_commands: Vec<(Instant, String)>,
     clients: Vec<Client>,
     faults: Vec<Fault>,
-    /// An upper bound of the length of the text.
+    /// An upper bound on the length of the scenario text.
     size: usize,
 }
 
@@ -117,15 +117,15 @@ impl SessionScript {
         self.seed
     }
 
-    /// How far the wall clocks are ahead of those of simulated runs, in µs.
+    /// Returns the offset of the session's wall clocks from the wall clock of an ordinary simulated run, in µs.
     pub(super) fn ahead_us(&self) -> i64 {
         self.cluster.ahead_us
     }
 
-    /// The name and the number of the next client. Number 1 is the admin client.
+    /// Returns the name and number for the next client. Number 1 is reserved for the admin client.
     pub(super) fn next_client(&self, letter: char) -> (String, usize) {
         let of_its_kind = self.clients.iter().filter(|client| client.id.starts_with(letter)).count();
-        // A user may have taken a higher number by name.
+        // The user may already have chosen a name with a higher number.
         let names = (of_its_kind + 1..).map(|number| format!("{letter}{number}"));
         let free = names.into_iter().find(|name| !self.has_client(name)).unwrap_or_default();
         (free, self.clients.len() + 2)
@@ -139,7 +139,8 @@ impl SessionScript {
         self.clients.iter().any(|client| client.id == id)
     }
 
-    /// The same for an application: its own name, or with a number if that is taken or no name of a client.
+    /// Returns the name and number for an external client. The requested name is sanitized if it is not a valid client name, and
+    /// gets a numeric suffix if it is taken.
     pub(super) fn next_named(&self, wanted: &str) -> (String, usize) {
         let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
         let name: String = wanted.chars().take(NAME_MAX).map(|letter| if is_legal(letter) { letter } else { '-' }).collect();
@@ -152,9 +153,11 @@ impl SessionScript {
         (free.unwrap_or_default(), self.clients.len() + 2)
     }
 
-    /// Applications have their processes when they connect. One that a region or an `answer` of the cluster's faults names has
-    /// it from the beginning, so that a fault can be about its first request. Returns them by their `client.id`, with their names in the
-    /// text.
+    /// Creates processes for the external clients that the cluster's regions or response faults refer to. Returns a map from each
+    /// `client.id` to the client's scenario name and process.
+    ///
+    /// Other external clients get a process when they connect. These clients get a process at startup, so that a fault can affect
+    /// their first request.
     pub(super) fn add_applications_of_faults(&mut self) -> BTreeMap<String, (String, ProcessId)> {
         let mut applications = BTreeMap::new();
         let faults: toml::Table = self.cluster.faults.parse().unwrap_or_default();
@@ -173,18 +176,18 @@ impl SessionScript {
         applications
     }
 
-    /// The name of the client with this number.
+    /// Returns the name of the client with the given number.
     pub(super) fn client_name(&self, number: usize) -> Option<&str> {
         self.clients.iter().find(|client| client.number == number).map(|client| client.id.as_str())
     }
 
-    /// The name and the number of the producer with these keys.
+    /// Returns the name and number of the existing producer that has exactly these keys, if any.
     pub(super) fn producer_of(&self, keys: &[String]) -> Option<(String, usize)> {
         let found = self.clients.iter().find(|client| client.table == ClientTable::Producers && client.keys == keys);
         found.map(|client| (client.id.clone(), client.number))
     }
 
-    /// Whether a topic comes from the cluster's text or from a command, or is one of the brokers' own.
+    /// Returns whether a topic is internal, defined in the cluster's text, or created by a command.
     pub(super) fn has_topic(&self, name: &str) -> bool {
         let creates =
             |command: &str| command.strip_prefix("create-topic ").is_some_and(|rest| rest.split(' ').next() == Some(name));
@@ -200,7 +203,7 @@ impl SessionScript {
         self.topics = topics;
     }
 
-    /// An upper bound of the length of the text in bytes.
+    /// Returns an upper bound on the length of the scenario text, in bytes.
     pub(super) fn size(&self) -> usize {
         self.size
     }
@@ -209,7 +212,7 @@ impl SessionScript {
         self.cluster.fault_count + self.faults.len()
     }
 
-    /// Adds an entry at `at`, which is later than all earlier ones.
+    /// Adds an entry at time `at`, which must be later than all earlier commands.
     pub(super) fn add(&mut self, at: Instant, entry: ScriptEntry) {
         self.size += entry.size();
         match entry {
@@ -245,7 +248,8 @@ impl SessionScript {
         }
     }
 
-    /// Removes the entries from `at` on, which could not be executed. `size` is the size before they were added.
+    /// Removes the entries at or after `at` because they could not be executed. `size` is the script's size before the entries were
+    /// added.
     pub(super) fn remove_from(&mut self, at: Instant, size: usize) {
         self.size = size;
         self.admin_commands.retain(|(when, _)| *when < at);
@@ -265,12 +269,12 @@ impl SessionScript {
         }
     }
 
-    /// The text of the whole session.
+    /// Returns the scenario text for the whole session.
     pub(super) fn whole(&self, duration: Duration) -> String {
         self.text(duration, Instant::ZERO)
     }
 
-    /// The text with all names but only the commands at `from` and later.
+    /// Returns scenario text that declares all names but includes only the commands at or after `from`.
     pub(super) fn since(&self, from: Instant, duration: Duration) -> String {
         self.text(duration, from)
     }
@@ -284,7 +288,7 @@ impl SessionScript {
             time(duration)
         );
         text += &self.cluster.clocks(std::iter::once("admin").chain(self.clients.iter().map(|client| client.id.as_str())));
-        // A fault is added once, by the text of the start.
+        // Include the cluster's own faults only in text that starts at time zero, so that each fault is scheduled once.
         if from == Instant::ZERO {
             text += &self.cluster.faults;
         }
@@ -295,8 +299,8 @@ impl SessionScript {
                 format_args!("\n[[topics]]\nname = {name}\npartitions = {partitions}\nreplication-factor = {replicas}"),
             );
         }
-        // Commands before `from` are left out, so that the text to read does not grow with the session. Those that create
-        // partitions stay, since the reader checks every name.
+        // Omit commands before `from`, so that the text to parse does not grow with the session. Keep the commands that create
+        // partitions, because the scenario reader validates every name.
         for (at, command) in self.admin_commands.iter().filter(|(at, command)| *at >= from || makes_partitions(command)) {
             line(&mut text, format_args!("\n[[admin]]\nat = {}\ndo = {}", moment(*at), quoted(command)));
         }
@@ -327,7 +331,8 @@ impl Client {
             line(text, format_args!("stop = {}", moment(stop)));
         }
         write_calls(self.table.calls(), self.calls.iter().filter(|(at, _)| *at >= from), text);
-        // The first call stays: a transactional producer without any would begin and end transactions by itself.
+        // Always keep the first call, because a transactional producer with no explicit calls would begin and end transactions
+        // automatically.
         let transactions = self.transactions.iter().enumerate().filter(|(index, (at, _))| *index == 0 || *at >= from);
         write_calls("do", transactions.map(|(_, call)| call), text);
     }
@@ -345,14 +350,14 @@ impl Fault {
         line(text, format_args!("\n[[faults]]\nat = {}\n{}", moment(self.at), self.action));
         match (self.ends_by, self.end) {
             (Some(key), Some(end)) => line(text, format_args!("{key} = {}", time(end.since(self.at)))),
-            // It lasts until `end_fault`, and the reader refuses a fault that says nothing about its end.
+            // The fault lasts until `end_fault` is called, but the scenario reader requires every fault to state when it ends.
             (Some(_), None) => line(text, format_args!("heal = \"never\"")),
             (None, _) => {}
         }
     }
 }
 
-/// Whether later commands may refer to partitions that this one creates.
+/// Returns whether the command creates partitions that later commands may refer to.
 fn makes_partitions(command: &str) -> bool {
     command.starts_with("create-topic ") || command.starts_with("create-partitions ")
 }
@@ -369,14 +374,14 @@ fn time(span: Duration) -> String {
     quoted(&time_text(span))
 }
 
-/// A string of TOML.
+/// Formats text as a quoted TOML string.
 pub(super) fn quoted(text: &str) -> String {
     let mut quoted = String::from("\"");
     for letter in text.chars() {
         match letter {
             '"' => quoted.push_str("\\\""),
             '\\' => quoted.push_str("\\\\"),
-            // TOML allows no control characters in a string, except for the tab.
+            // TOML strings cannot contain unescaped control characters other than tab.
             letter if letter.is_control() => quoted.push_str(&format!("\\U{:08X}", u32::from(letter))),
             letter => quoted.push(letter),
         }

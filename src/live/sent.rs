@@ -1,4 +1,4 @@
-//! The calls of producers in a live session, and their results.
+//! Producer calls in a live session, and their results.
 
 use super::script::{ClientTable, ScriptEntry, quoted};
 use super::{COMMAND_TIMEOUT, Live, RecordText, client, client_text};
@@ -9,31 +9,32 @@ use crate::scenario::Mistake;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
-    /// The record is stored; with acks=0 the offset is not known.
+    /// The record was acknowledged. With acks=0, the offset is unknown.
     Acknowledged(TopicPartition, Option<Offset>),
-    /// It is not known whether the record is stored.
+    /// The record may or may not have been written.
     Unknown(ErrorCode),
-    /// The record is not stored.
+    /// The record was definitely not written.
     Refused(ErrorCode),
 }
 
-/// The result of a call about a transaction.
+/// The result of a transaction call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transacted {
     Done,
     Failed(ErrorCode),
-    /// The call is not valid in this state of the producer.
+    /// The call is not valid in the producer's current state.
     Refused(ProducerState),
 }
 
 impl Live {
-    /// Sends a record to a topic and runs until its producer has the result. The first record of a topic starts its producer.
-    /// Errors: as for [`Live::order`].
+    /// Sends a record to a topic and waits for the result. The first record for a topic starts a producer for that topic. Returns
+    /// the same errors as [`Live::order`].
     pub fn send(&mut self, topic: &str, record: &RecordText) -> Result<Sent, Mistake> {
         self.send_with(topic, &[], record)
     }
 
-    /// The same with a configuration for the producer. Each configuration has its own producer. Errors: as for [`Live::order`].
+    /// Like [`Live::send`], but with a producer configuration. Each distinct configuration uses a separate producer. Returns the
+    /// same errors as [`Live::order`].
     pub fn send_with(&mut self, topic: &str, config: &[(String, String)], record: &RecordText) -> Result<Sent, Mistake> {
         let mut keys = vec![format!("topic = {}", quoted(topic))];
         keys.extend(client_text::config_key(config));
@@ -52,7 +53,7 @@ impl Live {
             if let Fact::Client(fact) = &event.fact
                 && event.process == process
             {
-                // The same turn may have more events, which do not take the result back.
+                // Keep the first result, because more events from the same input may follow.
                 sent = sent.or_else(|| outcome(fact, &mut mine));
             }
             sent.is_some()
@@ -60,12 +61,12 @@ impl Live {
         Ok(sent.unwrap_or(Sent::Unknown(ErrorCode::RequestTimedOut)))
     }
 
-    /// The producer with a transactional id makes a call about its transactions, and the session runs until that returns. The
-    /// first call starts the producer. Its records have to be sent with the same topic and configuration. Errors: as for
-    /// [`Live::order`].
+    /// Makes a transaction call on a transactional producer and waits for the call to return. The first call starts the producer.
+    /// To send records through this producer, use the same topic and configuration. Returns the same errors as [`Live::order`].
     ///
     /// # Panics
-    /// For a call with an argument: `send`, `sendOffsetsToTransaction`.
+    ///
+    /// Panics if the call takes an argument (`send` or `sendOffsetsToTransaction`).
     pub fn transact(&mut self, topic: &str, config: &[(String, String)], call: TransactionCall) -> Result<Transacted, Mistake> {
         let mut keys = vec![format!("topic = {}", quoted(topic))];
         keys.extend(client_text::config_key(config));
@@ -82,7 +83,7 @@ impl Live {
         self.run_for(COMMAND_TIMEOUT, |event| {
             if event.process == process {
                 let found = match &event.fact {
-                    // It returns at once, and has no event of its own for that unless it failed.
+                    // `begin` returns immediately, and emits a separate return event only if it fails.
                     Fact::Client(ClientFact::TransactionCalled { call: TransactionCall::Begin, .. })
                         if call == TransactionCall::Begin =>
                     {
@@ -104,11 +105,11 @@ impl Live {
     }
 }
 
-/// The result of a send, once `fact` has it. `first` is the first send that was invoked after the command.
+/// Returns the result of a send if `fact` reports it. `first` tracks the first send that was invoked after the command.
 fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
     match fact {
         ClientFact::SendInvoked { send, .. } => {
-            // Earlier records of this producer may still be without a result, but their sends were invoked before.
+            // Earlier records from this producer may still be pending, but their sends were invoked before this command.
             first.get_or_insert(*send);
             None
         }
@@ -117,7 +118,7 @@ fn outcome(fact: &ClientFact, first: &mut Option<SendId>) -> Option<Sent> {
         }
         ClientFact::SendUnknown { send, code, .. } if *first == Some(*send) => Some(Sent::Unknown(*code)),
         ClientFact::SendFailed { send, code, .. } if *first == Some(*send) => Some(Sent::Refused(*code)),
-        // While the partitions of the topic are unknown, a record is refused before its send is invoked.
+        // If the topic's partitions are unknown, the producer rejects the record before the send is invoked.
         ClientFact::SendRefused { code, .. } if first.is_none() => Some(Sent::Refused(*code)),
         _ => None,
     }

@@ -1,7 +1,8 @@
-//! A session file: all that a session with applications was given from outside, so that [`replay`](super::replay) can run it again.
+//! Writes session files. A session file stores every external input to a session, so that [`replay`](super::replay) can reproduce
+//! the session.
 //!
-//! The body of the file ([`sealed`](crate::trace::sealed)) is a list of [`SessionPart`]s: the inputs of the world in their order, each behind
-//! it the check values of the events that it caused, and the end.
+//! The body of the file (see [`sealed`](crate::trace::sealed)) is a list of [`SessionPart`]s. The simulator's inputs appear in
+//! order, followed by the check values of the events that they caused. A final part marks the end of the session.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -20,19 +21,19 @@ use crate::trace::sealed::{Kind, SealedFile};
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBSESS", format: 1 };
 
-/// The longest body in bytes. A replay has all of it in memory.
+/// The maximum size of the body in bytes. A replay loads the entire body into memory.
 pub(super) const BYTES_MAX: u64 = 512 << 20;
 
-/// In bytes.
+/// The number of buffered bytes that triggers a write to the file.
 const WRITTEN_AT_ONCE: usize = 1 << 16;
 
-/// A part of a session file.
+/// One entry in the body of a session file.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SessionPart {
     Input(WorldInput),
     /// The [`check_value`]s of the next events.
     Checks(Vec<u32>),
-    /// The scenario as it was at the end, with the names of all clients.
+    /// The final scenario text, which includes the names of all clients.
     End {
         text: String,
     },
@@ -65,7 +66,7 @@ impl Field for SessionPart {
     }
 }
 
-/// By which an event of a replay is compared with that of the session. `buffer` is of any content.
+/// Returns the hash that a replay uses to compare an event with the recorded session. `buffer` is scratch space.
 pub(super) fn check_value(event: &Event, buffer: &mut Vec<u8>) -> u32 {
     buffer.clear();
     event.put(buffer);
@@ -73,29 +74,29 @@ pub(super) fn check_value(event: &Event, buffer: &mut Vec<u8>) -> u32 {
     u32::from_le_bytes([first, second, third, fourth])
 }
 
-/// What [`Live::finish_recording`] has written.
+/// The portion of the session that [`Live::finish_recording`] saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Recorded {
     Whole,
-    /// The file has no room for more than the beginning of the session, up to this time.
+    /// The file reached its size limit and covers the session only up to this time.
     Until(Instant),
 }
 
-/// Writes the file while the session goes on.
+/// Writes the session file incrementally while the session runs.
 pub(super) struct SessionWriter {
     path: PathBuf,
     file: SealedFile,
-    /// Inputs that are not written yet, in their form.
+    /// The encoded inputs that have not been written yet.
     inputs: Vec<u8>,
-    /// The check values of the events that they have caused.
+    /// The check values of the events caused by the unwritten inputs.
     checks: Vec<u32>,
-    /// Buffers for an event and for inputs.
+    /// Scratch buffers for encoding an event and for collecting inputs.
     event: Vec<u8>,
     taken: Vec<WorldInput>,
-    /// How far the file goes.
+    /// The simulated time up to which the file has been written.
     until: Instant,
     is_full: bool,
-    /// The first error of the system. Nothing is written after it.
+    /// The first I/O error, after which nothing more is written.
     error: Option<io::Error>,
 }
 
@@ -120,9 +121,9 @@ impl SessionWriter {
         }
     }
 
-    /// Takes the new inputs of the world. All events that they have caused have been observed.
+    /// Collects the simulator's new inputs. All events caused by those inputs must already have been observed.
     pub(super) fn take(&mut self, world: &mut World) {
-        // One alone is a number of turns, and the next turn may be added to it.
+        // A single pending input is a count of processed entries, which the simulator may still increment.
         if world.input_count() > 1 {
             self.encode(world);
         }
@@ -136,7 +137,8 @@ impl SessionWriter {
         self.taken.drain(..).for_each(|input| SessionPart::Input(input).put(&mut self.inputs));
     }
 
-    /// Writes inputs and their events, or neither: the file can be replayed up to its end.
+    /// Writes the buffered inputs together with their check values, or writes nothing, so that the file can always be replayed to
+    /// its end.
     fn write(&mut self, world: &mut World) {
         self.encode(world);
         SessionPart::Checks(std::mem::take(&mut self.checks)).put(&mut self.inputs);
@@ -164,20 +166,22 @@ impl SessionWriter {
 }
 
 impl Live {
-    /// Begins to write a session file. To be called before [`Live::open`]. Errors: it cannot be written.
+    /// Starts recording a session file. Call this method before [`Live::open`]. Returns an error if the file cannot be written.
     ///
     /// # Panics
-    /// If the session is none of [`Live::start_cluster`].
+    ///
+    /// Panics if the session was not created by [`Live::start_cluster`].
     pub fn record_session(&mut self, file: &Path) -> Result<(), String> {
         let mut writer = SessionWriter::create(file).map_err(|why| unwritable(file, &why))?;
-        let early = self.early.as_ref().expect("the session waits for its gate");
+        let early = self.early.as_ref().expect("recording starts before the gate is opened");
         early.iter().for_each(|(event, _)| writer.observe(event));
         writer.take(&mut self.world);
         self.writer = Some(writer);
         Ok(())
     }
 
-    /// Ends the session file, if there is one. Without this call none is left behind. Errors: it cannot be written.
+    /// Finishes the session file, if the session is being recorded. Without this call, no file is left on disk. Returns an error if
+    /// the file cannot be written.
     pub fn finish_recording(&mut self) -> Option<Result<Recorded, String>> {
         self.observe_events(&mut |_| false);
         let writer = self.writer.take()?;
@@ -189,5 +193,5 @@ impl Live {
 }
 
 fn unwritable(path: &Path, why: &io::Error) -> String {
-    format!("{}: cannot be written: {why}", path.display())
+    format!("{}: cannot write the session file: {why}", path.display())
 }

@@ -1,12 +1,13 @@
-//! Cycles of operations that depend on one another, as Elle finds them.
+//! Finds dependency cycles between operations, in the same way as Elle.
 //!
-//! An operation depends on another one whose value it read (wr), whose value its own follows in the log (ww, if asked for), or which had
-//! completed before it began (real time).
+//! Operation B depends on operation A if B read a value that A wrote (wr), if B's value follows A's value in the log (ww, when
+//! enabled), or if A completed before B started (real time).
 //!
-//! Real time has one more node for each completion, and these form a chain: so it needs two edges an operation, however many clients
-//! there are.
+//! Real-time order is represented by a chain of extra nodes, one per completion. The chain needs only two edges per operation,
+//! regardless of the number of clients.
 //!
-//! Source: Adya's G0 and G1c; `elle.txn`. Cycles with anti-dependencies (rw) are not looked for, as in Jepsen's Kafka checker.
+//! Source: Adya's G0 and G1c; `elle.txn`. Like Jepsen's Kafka checker, this module does not search for cycles with
+//! anti-dependencies (rw).
 
 use super::findings::Findings;
 use super::policy::{CYCLE, CYCLE_REALTIME, WRITE_CYCLE, WRITE_CYCLE_REALTIME};
@@ -20,10 +21,10 @@ enum Dependency {
     RealTime,
 }
 
-/// From, to, why.
+/// A dependency edge, given as its source node, target node and kind.
 type Edge = (u32, u32, Dependency);
 
-/// The edges of each node, one after the other.
+/// A directed graph that stores each node's outgoing edges contiguously.
 struct Graph {
     starts: Vec<u32>,
     edges: Vec<(u32, Dependency)>,
@@ -62,15 +63,15 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>, uses_write
     find(values, findings, &in_time);
 }
 
-/// Where to look for cycles, and for which.
+/// The parameters of one cycle search.
 #[derive(Clone, Copy)]
 struct Search<'s> {
     anomaly: &'static str,
-    /// A cycle has at least one dependency of this kind.
+    /// The kind of dependency that a cycle must contain at least once.
     wanted: Dependency,
     nodes: usize,
     edges: &'s [Edge],
-    /// The components of the graph without real time, whose cycles have been told.
+    /// The components of the graph without real-time edges, whose cycles have already been reported.
     known: Option<&'s [u32]>,
 }
 
@@ -78,14 +79,14 @@ fn node(index: usize) -> u32 {
     u32::try_from(index).unwrap_or(u32::MAX)
 }
 
-/// Who read whose values.
+/// Returns the write-read edges, which lead from the writer of each value to its readers.
 fn reads(values: &Values<'_>) -> Vec<Edge> {
     let mut edges = Vec::new();
     for reader in 0..values.history.operations.len() {
         let writers = values.actions(reader).filter(|(action, _)| action.is_read).filter_map(|(_, value)| values.writer(value));
         for writer in writers.filter(|writer| *writer != reader) {
             let edge = (node(writer), node(reader), Dependency::WriteRead);
-            // The records of one transaction are read together.
+            // The records of one transaction are usually read together, so skip consecutive duplicate edges.
             if edges.last() != Some(&edge) {
                 edges.push(edge);
             }
@@ -94,7 +95,7 @@ fn reads(values: &Values<'_>) -> Vec<Edge> {
     edges
 }
 
-/// Who wrote right after whom.
+/// Returns the write-write edges, which connect the writers of adjacent records in a partition.
 fn writes(values: &Values<'_>) -> Vec<Edge> {
     let pairs = values.slots.windows(2).filter_map(|pair| match pair {
         [before, after] if before.key == after.key => Some((values.writer(before.value)?, values.writer(after.value)?)),
@@ -104,7 +105,8 @@ fn writes(values: &Values<'_>) -> Vec<Edge> {
     others.map(|(before, after)| (node(before), node(after), Dependency::WriteWrite)).collect()
 }
 
-/// Who had completed before whom began. The nodes from the number of operations on are completions in the order of time.
+/// Returns the real-time edges, which order each operation after those that completed before it started. The completion of
+/// operation `i` is the extra node `operations.len() + i`.
 fn real_time(values: &Values<'_>) -> Vec<Edge> {
     let operations = &values.history.operations;
     let is_client = |function: Function| matches!(function, Function::Send | Function::Poll | Function::Transaction);
@@ -114,7 +116,7 @@ fn real_time(values: &Values<'_>) -> Vec<Edge> {
         if operation.outcome != OperationOutcome::Fail {
             moments.push((operation.invoked.order, false, number));
         }
-        // One that may still be going on is before nothing.
+        // An operation that may still be in progress does not precede any other operation.
         if operation.outcome == OperationOutcome::Ok {
             moments.push((operation.completed.order, true, number));
         }
@@ -134,7 +136,7 @@ fn real_time(values: &Values<'_>) -> Vec<Edge> {
     edges
 }
 
-/// Finds one cycle in each strongly connected component. Returns the component of each node.
+/// Reports one cycle per strongly connected component, and returns the component of each node.
 fn find(values: &Values<'_>, findings: &mut Findings<'_>, search: &Search<'_>) -> Vec<u32> {
     let Search { anomaly, wanted, nodes, edges, known } = *search;
     let graph = Graph::of(nodes, edges);
@@ -155,7 +157,7 @@ fn find(values: &Values<'_>, findings: &mut Findings<'_>, search: &Search<'_>) -
             path.retain(|node| (*node as usize) < values.history.operations.len());
             let clients: Vec<String> = path.iter().take(8).map(|node| values.client(*node as usize)).collect();
             let more = if path.len() > 8 { format!(" and {} more", path.len() - 8) } else { String::new() };
-            format!("each depends on the one before, and the first on the last: {}{more}", clients.join(", "))
+            format!("these operations form a cycle in which each depends on the previous one: {}{more}", clients.join(", "))
         });
     }
     components
@@ -191,7 +193,7 @@ impl Graph {
         self.edges.get(at(node as usize)..at(node as usize + 1)).unwrap_or_default()
     }
 
-    /// The strongly connected component of each node, by Tarjan's algorithm with a stack of its own.
+    /// Returns the strongly connected component of each node, using an iterative version of Tarjan's algorithm.
     fn components(&self) -> Vec<u32> {
         const UNSEEN: u32 = u32::MAX;
         let nodes = self.starts.len() - 1;
@@ -246,7 +248,7 @@ impl Graph {
         component
     }
 
-    /// The shortest path from one node to another of its component, both included.
+    /// Returns the shortest path between two nodes in the same component, including both endpoints.
     fn path(&self, from: u32, to: u32, components: &[u32]) -> Vec<u32> {
         let component = |node: u32| components.get(node as usize);
         let mut before = std::collections::BTreeMap::from([(from, from)]);

@@ -1,21 +1,21 @@
-//! The anomalies found so far, and how often each could have been found.
+//! Collects the anomalies found so far, and counts the cases in which each kind of anomaly could have occurred.
 
 use super::policy::{ANOMALIES, Policy, Standing, WRITE_CYCLE, WRITE_CYCLE_REALTIME};
 use crate::history::Key;
 
-/// Examples of one anomaly: the others are counted.
+/// The maximum number of examples kept per anomaly. Further occurrences are only counted.
 const EXAMPLES: usize = 3;
 
-/// An anomaly that a history has.
+/// An anomaly found in a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
-    /// Jepsen's name, without its colon.
+    /// Jepsen's name for the anomaly, without the leading colon.
     pub name: &'static str,
-    /// What it is, in a sentence.
+    /// A one-sentence description of the anomaly.
     pub sentence: &'static str,
     pub standing: Standing,
     pub count: u64,
-    /// The first ones, a sentence each.
+    /// Descriptions of the first few occurrences.
     pub examples: Vec<String>,
 }
 
@@ -34,7 +34,7 @@ impl<'h> Findings<'h> {
         self.policy.standing(anomaly, key)
     }
 
-    /// Something was judged in which this anomaly could have been found.
+    /// Records that a case was checked in which this anomaly could have occurred.
     pub(super) fn count_case(&mut self, anomaly: &str) {
         let index = ANOMALIES.iter().position(|kind| kind.name == anomaly);
         if let Some(cases) = index.and_then(|index| self.cases.get_mut(index)) {
@@ -42,7 +42,7 @@ impl<'h> Findings<'h> {
         }
     }
 
-    /// `example` is asked for a few times only.
+    /// Records an occurrence of an anomaly. `example` is called only for the first few occurrences.
     pub(super) fn add(&mut self, anomaly: &'static str, key: Option<Key>, example: impl FnOnce() -> String) {
         let standing = self.policy.standing(anomaly, key);
         let known = self.found.iter().position(|known| known.name == anomaly && known.standing == standing);
@@ -59,11 +59,12 @@ impl<'h> Findings<'h> {
         }
     }
 
-    /// The anomalies, the bad and grave ones first, and those that nothing could have shown.
+    /// Returns the anomalies that were found, with the most severe violations first, and the names of the anomalies that the
+    /// history could not test.
     pub(super) fn finish(mut self) -> (Vec<Anomaly>, Vec<&'static str>) {
         let rank = |name: &str| ANOMALIES.iter().position(|kind| kind.name == name);
         self.found.sort_by(|left, right| (&left.standing, rank(left.name)).cmp(&(&right.standing, rank(right.name))));
-        // Cycles of writes are looked for only if they are asked for.
+        // Write cycles are checked only on request.
         let is_wanted = |name: &str| self.policy.uses_write_order || ![WRITE_CYCLE, WRITE_CYCLE_REALTIME].contains(&name);
         let untested = ANOMALIES.iter().zip(&self.cases).filter(|(kind, cases)| **cases == 0 && is_wanted(kind.name));
         let untested = untested.map(|(kind, _)| kind.name);

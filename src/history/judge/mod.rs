@@ -1,9 +1,9 @@
-//! Judges a history as the checker of Jepsen's Kafka tests does.
+//! Checks a history in the same way as the checker in Jepsen's Kafka tests.
 //!
-//! Where a history says what retention and compaction removed, records that are gone for that reason are no anomaly. Jepsen's checker
-//! knows nothing of it, and its tests run without both.
+//! If a history lists the records that retention and compaction removed, the absence of those records is not an anomaly. Jepsen's
+//! checker has no such feature, and Jepsen's tests run without retention or compaction.
 //!
-//! A history in which nothing was acknowledged, or nothing read, is not valid: nothing was tested.
+//! A history in which no record was acknowledged or no record was read tests nothing, so it is not considered valid.
 
 mod cycles;
 mod findings;
@@ -20,49 +20,49 @@ use values::Values;
 
 pub use findings::Anomaly;
 
-/// How to judge.
+/// Options for checking a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JudgeOptions {
-    /// Jepsen's `:ww-deps`: the order of a partition's records is a dependency of their writers, too. It finds transactions that wrote
-    /// between each other's records, which Kafka allows.
+    /// Whether the order of records in a partition creates dependencies between their writers (Jepsen's `:ww-deps`). This option
+    /// detects transactions with interleaved writes, which Kafka allows.
     pub write_order: bool,
 }
 
-/// The result for a history.
+/// The result of checking a history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
     pub validity: Validity,
-    /// The bad ones first.
+    /// The anomalies found, starting with those that make the history invalid.
     pub anomalies: Vec<Anomaly>,
-    /// The names of anomalies that could not have been found: nothing of that kind happened.
+    /// The names of the anomalies that could not be tested, because the history has no relevant operations.
     pub untested: Vec<&'static str>,
     pub counts: HistoryCounts,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Validity {
-    /// Records were written and read, and there is no bad anomaly.
+    /// Records were written and read, and no disallowed anomaly was found.
     Valid,
     Invalid,
-    /// There is no bad anomaly, and for this reason it means nothing.
+    /// No disallowed anomaly was found, but the result is inconclusive for the given reason.
     Untested(&'static str),
 }
 
-/// What a history has.
+/// The numbers of operations and records in a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HistoryCounts {
     pub operations: u64,
-    /// Records of operations that were acknowledged.
+    /// The number of records sent by acknowledged operations.
     pub acknowledged: u64,
-    /// Records of operations that failed.
+    /// The number of records sent by failed operations.
     pub failed: u64,
-    /// Records of operations that may have taken place.
+    /// The number of records sent by operations with an unknown outcome.
     pub unknown: u64,
-    /// Records that `:ok` operations read.
+    /// The number of records read by `:ok` operations.
     pub read: u64,
 }
 
-/// Judges a history.
+/// Checks a history for anomalies.
 #[must_use]
 pub fn judge(history: &History, options: JudgeOptions) -> Judgement {
     let values = Values::of(history);
@@ -74,16 +74,16 @@ pub fn judge(history: &History, options: JudgeOptions) -> Judgement {
     cycles::judge(&values, &mut findings, options.write_order);
     let (anomalies, untested) = findings.finish();
     let counts = count(history);
-    // Where nothing was read, all records are unseen, and that says nothing of the cluster.
+    // If nothing was read, every record is unseen, which says nothing about the cluster.
     let counts_as_bad = |anomaly: &Anomaly| anomaly.standing == Standing::Bad && (counts.read > 0 || anomaly.name != UNSEEN);
     let validity = if anomalies.iter().any(counts_as_bad) {
         Validity::Invalid
     } else if counts.operations == 0 {
-        Validity::Untested("the history has no operation")
+        Validity::Untested("the history contains no operations")
     } else if counts.read == 0 {
-        Validity::Untested("no record was read")
+        Validity::Untested("no records were read")
     } else if counts.acknowledged == 0 {
-        Validity::Untested("no record was acknowledged")
+        Validity::Untested("no records were acknowledged")
     } else {
         Validity::Valid
     };
@@ -105,14 +105,14 @@ fn count(history: &History) -> HistoryCounts {
     counts
 }
 
-/// One value an offset, and one offset a value.
+/// Checks that each offset holds only one value and that each value appears at only one offset.
 fn judge_places(values: &Values<'_>, findings: &mut Findings<'_>) {
     for at_offset in values.log.chunk_by(|left, right| (left.key, left.offset) == (right.key, right.offset)) {
         findings.count_case(INCONSISTENT_OFFSETS);
         if let [first, second, ..] = at_offset {
             findings.add(INCONSISTENT_OFFSETS, Some(first.key), || {
                 format!(
-                    "offset {} had {} and {}",
+                    "offset {} held both {} and {}",
                     first.offset,
                     values.text_at(first.value, None),
                     values.text_at(second.value, None)
@@ -126,13 +126,13 @@ fn judge_places(values: &Values<'_>, findings: &mut Findings<'_>) {
             findings.add(DUPLICATE, Some(values.key(value)), || {
                 let offsets = values.log.iter().filter(|stored| stored.value == value).map(|stored| stored.offset.to_string());
                 let offsets = offsets.take(8).collect::<Vec<_>>().join(", ");
-                format!("{} is stored at the offsets {offsets}", values.text_at(value, None))
+                format!("{} is stored at offsets {offsets}", values.text_at(value, None))
             });
         }
     }
 }
 
-/// Who may have read what.
+/// Checks for reads of values that were aborted, not yet committed or never written.
 fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
     let operations = &values.history.operations;
     let failed = |operation: &Operation| operation.outcome == OperationOutcome::Fail;
@@ -151,9 +151,9 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
             findings.count_case(PRECOMMITTED_READ);
         }
         let read = || values.actions(number).filter(|(action, _)| action.is_read).map(|(_, value)| value);
-        // Once for each operation, however many of its own records it read.
+        // Report each operation once, regardless of how many of its own records it read.
         if let Some(own) = read().find(|value| values.writer(*value) == Some(number)) {
-            let text = || format!("{} read its own {}", values.client(number), values.text(own));
+            let text = || format!("{} read its own uncommitted {}", values.client(number), values.text(own));
             findings.add(PRECOMMITTED_READ, Some(values.key(own)), text);
         }
         for value in read() {
@@ -163,7 +163,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
                 Some(writer) if operation.outcome == OperationOutcome::Ok && operations.get(writer).is_some_and(failed) => {
                     findings.add(ABORTED_READ, key, || {
                         let (reader, writer) = (values.client(number), values.client(writer));
-                        format!("{reader} read {}, and {writer} had failed to send it", values.text(value))
+                        format!("{reader} read {}, although the send by {writer} failed", values.text(value))
                     });
                 }
                 Some(_) => {}
@@ -172,9 +172,9 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>) {
     }
 }
 
-/// Which records are missing.
+/// Checks for lost and unseen records.
 fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
-    // For each key the last place that an `:ok` operation has read to.
+    // For each key, find the highest index that an `:ok` operation has read.
     let mut bounds: Vec<Option<usize>> = vec![None; values.history.keys.len()];
     for value in values.all().filter(|value| values.is_read(*value)) {
         if let (Some((first, _)), Some(bound)) = (values.bounds(value), bounds.get_mut(values.key(value).0 as usize)) {
@@ -199,7 +199,7 @@ fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
             continue;
         }
         if is_passed {
-            let text = || format!("{} sent {}, and nobody read it", values.client(writer), values.text(value));
+            let text = || format!("{} sent {}, but no consumer read it", values.client(writer), values.text(value));
             findings.add(LOST_WRITE, Some(key), text);
         }
         if is_ok {
@@ -209,14 +209,15 @@ fn judge_losses(values: &Values<'_>, findings: &mut Findings<'_>) {
 }
 
 impl Judgement {
-    /// Whether records that retention or compaction removed may have been taken for anomalies: the history does not say what was removed.
+    /// Returns whether some anomalies might be explained by retention or compaction. This is possible if the history does not list
+    /// the removed records.
     #[must_use]
     pub fn may_be_false_alarm(&self, history: &History) -> bool {
         let names = [LOST_WRITE, UNSEEN, policy::POLL_SKIP, policy::INT_POLL_SKIP];
         history.removed.is_none() && self.anomalies.iter().any(|anomaly| names.contains(&anomaly.name))
     }
 
-    /// The kinds of anomalies that could not have been found.
+    /// Returns the kinds of anomalies that the history could not test.
     pub fn untested_kinds(&self) -> impl Iterator<Item = &'static policy::AnomalyKind> {
         ANOMALIES.iter().filter(|kind| self.untested.contains(&kind.name))
     }

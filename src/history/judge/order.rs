@@ -1,4 +1,5 @@
-//! Whether clients read and wrote in the order of the log: skips and steps back, within an operation and from one to the next.
+//! Checks that clients read and wrote records in log order. The checks detect skipped records and backward jumps, both within an
+//! operation and between consecutive operations.
 
 use std::collections::BTreeMap;
 
@@ -10,17 +11,17 @@ use super::policy::{
 use super::values::{ValueId, Values};
 use crate::history::{Function, Key, Operation, OperationOutcome};
 
-/// The last record of each key that a process has read or sent.
+/// The last record that each process read or sent for each key.
 type LastRecords = BTreeMap<(i64, Key), Seen>;
 
-/// A value, and where its client saw it.
+/// A value and the offset at which a client observed it.
 #[derive(Clone, Copy)]
 struct Seen {
     value: ValueId,
     offset: Option<u64>,
 }
 
-/// Two records that followed one another.
+/// Two records that a client observed consecutively.
 #[derive(Clone, Copy)]
 struct Pair {
     operation: usize,
@@ -33,7 +34,7 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
     for (number, operation) in values.history.operations.iter().enumerate() {
         if matches!(operation.function, Function::Assign | Function::Subscribe) {
             if operation.outcome != OperationOutcome::Fail {
-                // Jepsen forgets sends with an assignment, too.
+                // Jepsen also resets its tracking of sends on each assignment.
                 forget_others(&mut read, operation);
                 forget_others(&mut sent, operation);
             }
@@ -48,16 +49,16 @@ pub(super) fn judge(values: &Values<'_>, findings: &mut Findings<'_>) {
     }
 }
 
-/// What an operation read or sent, one list for each key.
+/// Returns the records that an operation read or sent, grouped by key.
 fn by_key(values: &Values<'_>, operation: usize, is_read: bool) -> Vec<Vec<Seen>> {
     let wanted = values.actions(operation).filter(|(action, _)| action.is_read == is_read);
     let mut all: Vec<(Key, Seen)> = wanted.map(|(action, value)| (action.key, Seen { value, offset: action.offset })).collect();
-    // Stable: the records of a key keep their order.
+    // The sort is stable, so the records for each key keep their order.
     all.sort_by_key(|(key, _)| *key);
     all.chunk_by(|left, right| left.0 == right.0).map(|of_key| of_key.iter().map(|(_, seen)| *seen).collect()).collect()
 }
 
-/// A new assignment keeps the positions of the keys that it names.
+/// Discards a process's last records for all keys that are not in its new assignment.
 fn forget_others(last: &mut LastRecords, operation: &Operation) {
     let process = operation.process;
     let known = last.range((process, Key(0))..=(process, Key(u32::MAX)));
@@ -78,7 +79,7 @@ fn judge_reads(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, 
         let pair = Pair { operation: number, before: *before, after: *first };
         judge_pair(values, findings, pair, POLL_SKIP, NONMONOTONIC_POLL);
     }
-    // After a failure the client goes back to where it was.
+    // After a failed operation, the client returns to its previous position.
     if operation.outcome == OperationOutcome::Ok {
         last.insert((operation.process, key), *newest);
     }
@@ -114,11 +115,11 @@ fn judge_sends(values: &Values<'_>, findings: &mut Findings<'_>, number: usize, 
     }
 }
 
-/// The places of the two records in the version order. `None`: one of them has none.
+/// Returns the indexes of both records in the version order, or `None` if either record has no index.
 fn places(values: &Values<'_>, findings: &Findings<'_>, pair: Pair) -> Option<(usize, usize)> {
     let is_copy = [pair.before, pair.after].iter().any(|seen| values.places(seen.value) > 1);
-    // A record that is stored twice has one place in Jepsen's version order, and seems to be out of order at the other. Where copies are
-    // allowed, each counts where it was seen.
+    // A duplicated record has only one index in Jepsen's version order, so its other occurrence appears to be out of order. If
+    // duplicates are allowed, use the offset at which each occurrence was observed instead.
     let is_exact = is_copy && findings.standing(DUPLICATE, Some(values.key(pair.after.value))) != Standing::Bad;
     let place = |seen: Seen| match seen.offset.filter(|_| is_exact) {
         Some(offset) => values.index_at(values.key(seen.value), offset),
@@ -142,7 +143,7 @@ fn add(values: &Values<'_>, findings: &mut Findings<'_>, anomaly: &'static str, 
         let verb = if matches!(anomaly, INT_SEND_SKIP | INT_NONMONOTONIC_SEND | NONMONOTONIC_SEND) { "sent" } else { "read" };
         let text = |seen: Seen| values.text_at(seen.value, seen.offset);
         let is_copy = [pair.before, pair.after].iter().any(|seen| values.places(seen.value) > 1);
-        let note = if is_copy { ", and one of them is stored several times" } else { "" };
-        format!("{} {verb} {} right after {}{note}", values.client(pair.operation), text(pair.after), text(pair.before))
+        let note = if is_copy { ", and one of these values is duplicated in the log" } else { "" };
+        format!("{} {verb} {} immediately after {}{note}", values.client(pair.operation), text(pair.after), text(pair.before))
     });
 }

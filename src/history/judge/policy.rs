@@ -1,17 +1,17 @@
-//! The anomalies by Jepsen's names, and which of them make a history invalid.
+//! Defines the anomalies, using Jepsen's names, and decides which anomalies make a history invalid.
 //!
-//! Source: `allowed-error-types` of Jepsen's `kafka.clj`.
+//! Source: `allowed-error-types` in Jepsen's `kafka.clj`.
 
 use crate::history::{Function, History, Key};
 
 /// A kind of anomaly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AnomalyKind {
-    /// Jepsen's name, without its colon.
+    /// Jepsen's name for the anomaly, without the leading colon.
     pub name: &'static str,
-    /// What it is, in a sentence.
+    /// A one-sentence description of the anomaly.
     pub sentence: &'static str,
-    /// Without this in a history, it cannot be found there.
+    /// The operations that a history must contain for this anomaly to be testable.
     pub needs: &'static str,
 }
 
@@ -38,67 +38,68 @@ pub(super) const WRITE_CYCLE_REALTIME: &str = "G0-realtime";
 pub(super) const CYCLE: &str = "G1c";
 pub(super) const CYCLE_REALTIME: &str = "G1c-realtime";
 
-/// Every anomaly that is looked for, the gravest first.
+/// All anomalies that the checker detects, starting with the most severe.
 ///
-/// Jepsen also has `G0-process` and `G1c-process`, which are among those `-realtime`, since a process has one operation at a time; and
-/// names for cycles that it found and could not classify in time, which does not happen here.
+/// Jepsen also reports `G0-process` and `G1c-process`. The `-realtime` anomalies include these, because a process runs only one
+/// operation at a time. Jepsen has further names for cycles that it cannot classify before a timeout, but this checker classifies
+/// every cycle.
 pub const ANOMALIES: &[AnomalyKind] = &[
     kind(
         LOST_WRITE,
-        "A record that was acknowledged is gone, and later ones of its partition were read.",
+        "An acknowledged record was lost, although later records in the same partition were read.",
         "acknowledged records and reads",
     ),
-    kind(INCONSISTENT_OFFSETS, "Two different records were seen at one offset.", "records with offsets"),
-    kind(DUPLICATE, "One record is stored at several offsets.", "records with offsets"),
-    kind(ABORTED_READ, "A record was read whose send or transaction had failed.", "sends or transactions that failed"),
+    kind(INCONSISTENT_OFFSETS, "Two different records were observed at the same offset.", "records with offsets"),
+    kind(DUPLICATE, "The same record is stored at more than one offset.", "records with offsets"),
+    kind(ABORTED_READ, "A consumer read a record from a failed send or transaction.", "failed sends or transactions"),
     kind(
         PRECOMMITTED_READ,
-        "A transaction read what it had written itself, before it was committed.",
+        "A transaction read its own write before committing.",
         "transactions that send and poll",
     ),
-    kind(NO_WRITER, "A record was read that nobody had sent to its partition. (Jepsen's checker stops there.)", "reads"),
-    kind(UNSEEN, "An acknowledged record was never read by anybody.", "acknowledged records"),
-    kind(POLL_SKIP, "From one poll to the next a consumer passed over records.", "consumers that poll a partition twice"),
-    kind(NONMONOTONIC_POLL, "From one poll to the next a consumer went back.", "consumers that poll a partition twice"),
-    kind(INT_POLL_SKIP, "Within one operation a consumer passed over records.", "polls with several records"),
-    kind(INT_NONMONOTONIC_POLL, "Within one operation a consumer went back.", "polls with several records"),
+    kind(NO_WRITER, "A consumer read a record that no producer sent to that partition. (Jepsen's checker aborts in this case.)", "reads"),
+    kind(UNSEEN, "An acknowledged record was never read by any consumer.", "acknowledged records"),
+    kind(POLL_SKIP, "A consumer skipped records between two polls.", "consumers that poll a partition twice"),
+    kind(NONMONOTONIC_POLL, "A consumer moved backward in the log between two polls.", "consumers that poll a partition twice"),
+    kind(INT_POLL_SKIP, "A consumer skipped records within a single operation.", "polls that return multiple records"),
+    kind(INT_NONMONOTONIC_POLL, "A consumer moved backward in the log within a single operation.", "polls that return multiple records"),
     kind(
         NONMONOTONIC_SEND,
-        "A later send of a producer is stored before an earlier one.",
+        "A producer's records are stored in a different order than they were sent.",
         "producers that send to a partition twice",
     ),
     kind(
         INT_NONMONOTONIC_SEND,
-        "Within one operation a later send is stored before an earlier one.",
-        "operations with several sends",
+        "Records from a single operation are stored in a different order than they were sent.",
+        "operations with multiple sends",
     ),
-    kind(INT_SEND_SKIP, "Between two sends of one operation somebody else's record is stored.", "operations with several sends"),
-    kind(CYCLE, "Operations saw each other's writes in a circle, so no order of them explains what was read.", "reads"),
-    kind(CYCLE_REALTIME, "What was read contradicts the order in which operations followed one another.", "reads"),
+    kind(INT_SEND_SKIP, "A record from another operation is stored between two records from the same operation.", "operations with multiple sends"),
+    kind(CYCLE, "Operations read each other's writes in a cycle, so no serial order explains the reads.", "reads"),
+    kind(CYCLE_REALTIME, "The reads contradict the real-time order of the operations.", "reads"),
     kind(
         WRITE_CYCLE,
-        "Transactions wrote between each other's records, in different orders.",
-        "transactions that write to one partition",
+        "Transactions interleaved their writes, so no serial order explains the log.",
+        "transactions that write to the same partition",
     ),
     kind(
         WRITE_CYCLE_REALTIME,
-        "The order of the log contradicts the order in which operations followed one another.",
-        "transactions that write to one partition",
+        "The order of records in the log contradicts the real-time order of the operations.",
+        "transactions that write to the same partition",
     ),
 ];
 
-/// What an anomaly means for the verdict.
+/// The effect of an anomaly on the verdict.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Standing {
-    /// The history is invalid.
+    /// The anomaly makes the history invalid.
     Bad,
-    /// Kafka does not promise that this never happens, for this reason.
+    /// Kafka allows the anomaly, for the given reason.
     Allowed(&'static str),
-    /// The settings of the run do not promise it, as its history says.
+    /// The history states that the run's configuration does not rule out the anomaly, for the given reason.
     NotPromised(String),
 }
 
-/// The rules for one history.
+/// The policy that decides which anomalies are allowed in a history.
 pub(super) struct Policy<'h> {
     history: &'h History,
     is_subscribing: bool,
@@ -111,7 +112,7 @@ impl<'h> Policy<'h> {
         Self { history, is_subscribing, uses_write_order }
     }
 
-    /// `key`: where it was found. A cycle has none.
+    /// Classifies an anomaly found in the partition `key`. Cycles have no key.
     pub(super) fn standing(&self, anomaly: &str, key: Option<Key>) -> Standing {
         let of_key = |keys: &Option<Vec<Key>>| keys.as_ref().is_none_or(|keys| key.is_some_and(|key| keys.contains(&key)));
         let named = self.history.unpromised.iter().filter(|unpromised| unpromised.anomaly == anomaly);
@@ -121,10 +122,10 @@ impl<'h> Policy<'h> {
         match anomaly {
             INT_SEND_SKIP | WRITE_CYCLE | WRITE_CYCLE_REALTIME => Standing::Allowed("Kafka does not isolate writes"),
             POLL_SKIP | NONMONOTONIC_POLL if self.is_subscribing => {
-                Standing::Allowed("consumers subscribe, and a rebalance may move their positions")
+                Standing::Allowed("the consumers use subscribe, so a rebalance can move their positions")
             }
             CYCLE | CYCLE_REALTIME if self.uses_write_order => {
-                Standing::Allowed("Kafka does not isolate writes, and the order of writes was asked for")
+                Standing::Allowed("Kafka does not isolate writes, and write-write dependencies are enabled")
             }
             _ => Standing::Bad,
         }

@@ -1,36 +1,36 @@
-//! What a history says of each value: who sent it, who read it, and where it stands in its partition.
+//! Indexes a history by value, recording each value's writer, its reader and its position in the partition.
 //!
-//! Jepsen's *index* counts the offsets of a partition at which a record is known, so markers of transactions and gaps that compaction left
-//! are no skips.
+//! Jepsen's *index* counts only the offsets at which a record was observed. Transaction markers and gaps left by compaction
+//! therefore do not count as skipped records.
 
 use std::ops::Range;
 
 use crate::history::{Action, History, Key, Operation, OperationOutcome, Scalar};
 
-/// The number of a value: equal values of one key have one.
+/// The id of a value. Equal values with the same key share an id.
 pub(super) type ValueId = u32;
 
 const NONE: u32 = u32::MAX;
 
 pub(super) struct Values<'h> {
     pub(super) history: &'h History,
-    /// The value of each action, in the order of the operations.
+    /// The value id of each action, in operation order.
     ids: Vec<ValueId>,
-    /// Where the actions of each operation begin.
+    /// The index in `ids` of each operation's first action.
     starts: Vec<u32>,
     facts: Vec<ValueFacts>,
-    /// Whether an operation took place: it was acknowledged, or one of its values was read. A transaction is atomic, so one value proves
-    /// all.
+    /// Whether each operation committed, meaning that it was acknowledged or one of its values was read. Transactions are atomic,
+    /// so reading one value proves that all of the values were committed.
     committed: Vec<bool>,
-    /// Every value seen at every offset, in that order.
+    /// Every value observed at every offset, sorted by key, offset and value.
     pub(super) log: Vec<Stored>,
-    /// The partitions' offsets with one value each, partition after partition. An index is a place in here.
+    /// One value per observed offset, sorted by partition and offset. An *index* is a position in this list.
     pub(super) slots: Vec<Stored>,
-    /// How many slots before each were removed by retention, compaction or a deletion.
+    /// For each slot, the number of earlier slots whose records were removed by retention, compaction or deletion.
     removed_before: Vec<u32>,
 }
 
-/// A value at an offset.
+/// A value observed at an offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Stored {
     pub(super) key: Key,
@@ -42,16 +42,16 @@ pub(super) struct Stored {
 struct ValueFacts {
     key: Key,
     value: Scalar,
-    /// The operation that sent it.
+    /// The operation that sent the value.
     writer: u32,
-    /// The first `:ok` operation that read it.
+    /// The first `:ok` operation that read the value.
     reader: u32,
-    /// Its place in the version order.
+    /// The value's index in the version order.
     index: u32,
-    /// The first and the last place at which it was ever seen.
+    /// The lowest index at which the value was observed. `last` holds the highest index.
     first: u32,
     last: u32,
-    /// At how many offsets it was seen.
+    /// The number of offsets at which the value was observed.
     places: u32,
 }
 
@@ -74,7 +74,7 @@ impl<'h> Values<'h> {
         values
     }
 
-    /// Gives equal values of a key one number.
+    /// Assigns an id to each distinct combination of key and value.
     fn number(&mut self) {
         let mut all: Vec<(Key, Scalar, u32)> = Vec::new();
         for operation in &self.history.operations {
@@ -121,7 +121,7 @@ impl<'h> Values<'h> {
         let mut log = Vec::new();
         for number in 0..self.history.operations.len() {
             let is_committed = self.is_committed(number);
-            // A poll counts whatever became of it: a consumer must never be given what is not safe.
+            // Polled records count regardless of the operation's outcome, because a consumer must never receive uncommitted data.
             let seen = self.actions(number).filter(|(action, _)| action.is_read || is_committed);
             log.extend(seen.filter_map(|(action, value)| Some(Stored { key: action.key, offset: action.offset?, value })));
         }
@@ -132,7 +132,8 @@ impl<'h> Values<'h> {
             self.slots.extend(at_offset.first());
             for (position, stored) in at_offset.iter().enumerate() {
                 let Some(facts) = self.facts.get_mut(stored.value as usize) else { continue };
-                // One value of each offset is in the version order; of a value with several offsets the last counts.
+                // Only one value per offset is in the version order. A value with several offsets takes the index of its last
+                // offset.
                 if position == 0 {
                     facts.index = index;
                 }
@@ -159,7 +160,7 @@ impl<'h> Values<'h> {
         at(operation)..at(operation + 1)
     }
 
-    /// The actions of an operation with their values.
+    /// Returns an operation's actions paired with their value ids.
     pub(super) fn actions(&self, operation: usize) -> impl Iterator<Item = (&'h Action, ValueId)> {
         let actions = self.history.operations.get(operation).map_or(&[][..], |operation| &operation.actions);
         actions.iter().zip(self.ids.get(self.range(operation)).unwrap_or_default().iter().copied())
@@ -169,7 +170,7 @@ impl<'h> Values<'h> {
         self.committed.get(operation) == Some(&true)
     }
 
-    /// All values.
+    /// Returns the ids of all values.
     pub(super) fn all(&self) -> Range<ValueId> {
         0..small(self.facts.len())
     }
@@ -182,12 +183,12 @@ impl<'h> Values<'h> {
         self.facts(value).map_or(Key::default(), |facts| facts.key)
     }
 
-    /// The operation that sent it.
+    /// Returns the operation that sent the value.
     pub(super) fn writer(&self, value: ValueId) -> Option<usize> {
         self.facts(value).and_then(|facts| place(facts.writer))
     }
 
-    /// Whether an `:ok` operation read it.
+    /// Returns whether an `:ok` operation read the value.
     pub(super) fn is_read(&self, value: ValueId) -> bool {
         self.facts(value).is_some_and(|facts| facts.reader != NONE)
     }
@@ -196,34 +197,34 @@ impl<'h> Values<'h> {
         self.facts(value).and_then(|facts| place(facts.index))
     }
 
-    /// The place of an offset.
+    /// Returns the index of an offset in the version order.
     pub(super) fn index_at(&self, key: Key, offset: u64) -> Option<usize> {
         self.slots.binary_search_by_key(&(key, offset), |slot| (slot.key, slot.offset)).ok()
     }
 
-    /// The last offset at which it was seen.
+    /// Returns the highest offset at which the value was observed.
     pub(super) fn offset(&self, value: ValueId) -> Option<u64> {
         self.bounds(value).and_then(|(_, last)| self.slots.get(last)).map(|slot| slot.offset)
     }
 
-    /// The first and the last place at which it was seen.
+    /// Returns the lowest and highest indexes at which the value was observed.
     pub(super) fn bounds(&self, value: ValueId) -> Option<(usize, usize)> {
         self.facts(value).and_then(|facts| Some((place(facts.first)?, place(facts.last)?)))
     }
 
-    /// At how many offsets it was seen.
+    /// Returns the number of offsets at which the value was observed.
     pub(super) fn places(&self, value: ValueId) -> u32 {
         self.facts(value).map_or(0, |facts| facts.places)
     }
 
-    /// How many places lie between two, without those whose records were removed by the rules.
+    /// Returns the number of records between two indexes, excluding records removed by retention, compaction or deletion.
     pub(super) fn skipped(&self, from: usize, to: usize) -> usize {
         let removed = |index: usize| self.removed_before.get(index).map_or(0, |count| *count as usize);
         let between = to.saturating_sub(from + 1);
         between.saturating_sub(removed(to).saturating_sub(removed(from + 1)))
     }
 
-    /// Whether the record at an offset was removed by the rules, as far as the history says.
+    /// Returns whether the history lists the record at an offset as removed by retention, compaction or deletion.
     pub(super) fn is_removed(&self, key: Key, offset: u64) -> bool {
         let ranges = self.history.removed.as_ref().and_then(|removed| removed.get(&key));
         let Some(ranges) = ranges else { return false };
@@ -231,24 +232,24 @@ impl<'h> Values<'h> {
         after.checked_sub(1).and_then(|index| ranges.get(index)).is_some_and(|(_, end)| offset < *end)
     }
 
-    /// `value 17 of orders-0 (offset 5)`.
+    /// Formats a value for display, such as `value 17 of orders-0 (offset 5)`.
     pub(super) fn text(&self, value: ValueId) -> String {
         self.text_at(value, self.offset(value))
     }
 
-    /// The same with the offset at which a client saw it.
+    /// Like [`Self::text`], but shows the offset at which a particular client observed the value.
     pub(super) fn text_at(&self, value: ValueId, offset: Option<u64>) -> String {
         let Some(facts) = self.facts(value) else { return String::new() };
         let offset = offset.map_or_else(String::new, |offset| format!(" (offset {offset})"));
         format!("value {} of {}{offset}", self.history.scalar(facts.value), self.history.key_name(facts.key))
     }
 
-    /// `p1 in line 17`.
+    /// Formats an operation's client and source line for display, such as `p1 on line 17`.
     pub(super) fn client(&self, operation: usize) -> String {
         let Some(operation) = self.history.operations.get(operation) else { return String::new() };
         let name = operation.client.and_then(|client| self.history.texts.get(client as usize));
         let name = name.map_or_else(|| format!("process {}", operation.process), Clone::clone);
-        if operation.line == 0 { name } else { format!("{name} in line {}", operation.line) }
+        if operation.line == 0 { name } else { format!("{name} on line {}", operation.line) }
     }
 }
 
@@ -256,7 +257,7 @@ fn place(index: u32) -> Option<usize> {
     (index != NONE).then_some(index as usize)
 }
 
-/// The reader refuses longer histories (`RECORDS_MAX`).
+/// Converts an index to `u32`. The parser rejects histories that are too long for this conversion (`RECORDS_MAX`).
 fn small(index: usize) -> u32 {
     u32::try_from(index).expect("a history has fewer than 2^32 actions")
 }

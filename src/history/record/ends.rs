@@ -1,4 +1,5 @@
-//! What no client reports: which records a reader need not see, what was removed by the rules, and what the partitions hold at the end.
+//! Adds information that no client reports: which records are hidden from consumers, which records were legitimately removed, and
+//! what each partition contains at the end of the run.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +12,17 @@ use crate::trace::view::{Cell, PartitionView, ReplicaView, TransactionOutcome, T
 use super::{Action, Function, Key, Moment, Operation, Recorder, Scalar};
 use crate::history::{Unpromised, joined};
 
-/// Records of open and aborted transactions, as the logs have them when the run ends.
+/// The records of open and aborted transactions, based on the state of the logs at the end of the run.
 pub(super) struct Hidden {
     records: BTreeSet<(TopicPartition, Offset, LeaderEpoch)>,
-    /// Removed by the cleaner because their transactions were aborted.
+    /// The records that the log cleaner removed because their transactions were aborted.
     cleaned: BTreeSet<(TopicPartition, Offset)>,
-    /// The control records that end transactions. The view has one for each offset, and two leaders may have written there.
+    /// The transaction markers. The view stores only one marker per offset, but two leaders may have written to the same offset.
     markers: BTreeSet<(TopicPartition, Offset, LeaderEpoch)>,
     partitions: BTreeMap<TopicId, u32>,
 }
 
-/// What a lost record looks like.
+/// The anomalies that a lost record can cause.
 const LOSSES: &[&str] = &[
     "lost-write",
     "unseen",
@@ -33,7 +34,7 @@ const LOSSES: &[&str] = &[
     "nonmonotonic-send",
 ];
 
-/// How many records one poll at the end returns, as `max.poll.records` of Kafka.
+/// The maximum number of records per poll in the final read, which matches Kafka's default `max.poll.records`.
 const POLL_RECORDS: usize = 500;
 
 impl Hidden {
@@ -51,7 +52,7 @@ impl Hidden {
             let cells = replica.cells(replica.start, replica.end).filter(|cell| is_hidden(transactions.role(cell)));
             hidden.records.extend(cells.map(|cell| (partition.partition, cell.offset, cell.epoch)));
         }
-        // A leader appends a marker, and then tells which transaction it ended.
+        // A leader first appends a marker and then emits the event that identifies the completed transaction.
         let mut appended = None;
         for event in events {
             match &event.fact {
@@ -81,14 +82,14 @@ impl Hidden {
         self.records.contains(&(partition, offset, epoch)) || self.cleaned.contains(&(partition, offset))
     }
 
-    /// All partitions that topics of these names have in the run.
+    /// Returns every partition that the named topics have at any point in the run.
     pub(super) fn partitions_of(&self, topics: &[String], names: &Names) -> Vec<TopicPartition> {
         let named = self.partitions.iter().filter(|(topic, _)| topics.iter().any(|name| *name == names.topic(**topic)));
         named.flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))).collect()
     }
 }
 
-/// What a reader with `read_committed` gets of a replica, and where it has to stop.
+/// Returns the records that a `read_committed` consumer would receive from a replica, and the replica's last stable offset.
 fn readable(partition: &PartitionView, replica: &ReplicaView, hidden: &Hidden) -> (Vec<(Offset, Digest)>, Offset) {
     let transactions = partition.transactions_of(replica);
     let end = transactions.last_stable_offset(replica.high_watermark);
@@ -99,7 +100,7 @@ fn readable(partition: &PartitionView, replica: &ReplicaView, hidden: &Hidden) -
 }
 
 impl Recorder<'_> {
-    /// The partitions of applications.
+    /// Returns the partitions of all non-internal topics that have not been deleted.
     fn data_partitions<'v>(&self, view: &'v View) -> Vec<&'v PartitionView> {
         let is_data = |partition: &&PartitionView| {
             partition.partition != TopicPartition::METADATA
@@ -109,7 +110,7 @@ impl Recorder<'_> {
         view.partitions().filter(is_data).collect()
     }
 
-    /// Reads every partition that has a leader, from its beginning.
+    /// Adds a final read, from the beginning, of every partition that has a leader.
     pub(super) fn read_all(&mut self, view: &View, end: Moment) {
         let mut polls = Vec::new();
         let mut keys = Vec::new();
@@ -144,7 +145,7 @@ impl Recorder<'_> {
         }
     }
 
-    /// Notes the records that retention, compaction and deletions of topics removed.
+    /// Annotates the history with the records removed by retention, compaction and topic deletion.
     pub(super) fn note_removals(&mut self, events: &[Event]) {
         let mut removed: BTreeMap<Key, Vec<(u64, u64)>> = BTreeMap::new();
         for event in events {
@@ -162,7 +163,7 @@ impl Recorder<'_> {
                 }
                 Fact::Controller(ControllerFact::TopicDeleted { topic }) => {
                     let keys = self.keys.iter().filter(|(partition, _)| partition.topic == *topic);
-                    // EDN's plain numbers have 64 bits and a sign.
+                    // Plain EDN integers are signed 64-bit values.
                     keys.for_each(|(_, key)| removed.entry(*key).or_default().push((0, i64::MAX.unsigned_abs())));
                 }
                 _ => {}
@@ -172,7 +173,7 @@ impl Recorder<'_> {
         self.history.removed = Some(removed);
     }
 
-    /// Notes what the settings of the run do not promise.
+    /// Annotates the history with the anomalies that the run's configuration does not rule out.
     pub(super) fn note_promises(&mut self, events: &[Event], view: &View) {
         let Promises { unclean_leader_election, copies_unbounded, named, idempotent, in_order, .. } = self.promises;
         let mut add = |anomalies: &[&str], why: &str, keys: Option<Vec<Key>>| {
@@ -180,11 +181,11 @@ impl Recorder<'_> {
             let unpromised = all.map(|anomaly| Unpromised { anomaly, why: why.to_owned(), keys: keys.clone() });
             self.history.unpromised.extend(unpromised);
         };
-        // What a scenario expects by name is promised there.
+        // A check that the scenario explicitly expects to pass counts as a guarantee.
         let expects = |checks: &[&str]| checks.iter().any(|check| named.contains(*check));
         let lossy = match (unclean_leader_election, copies_unbounded) {
             (true, _) => Some("unclean.leader.election.enable=true: committed records may be lost"),
-            (_, true) => Some("disks lose min.insync.replicas or more copies at a time"),
+            (_, true) => Some("disk faults destroy min.insync.replicas or more replicas at the same time"),
             _ => None,
         };
         let is_loss_told = expects(&["acks-all-durable", "committed-kept", "any-ack-durable"]);
@@ -194,7 +195,7 @@ impl Recorder<'_> {
         let of_leader = self.acks.iter().filter(|(_, acks)| acks.contains(&Acks::Leader) && !acks.contains(&Acks::All));
         let of_leader: Vec<Key> = of_leader.filter_map(|(partition, _)| self.keys.get(partition).copied()).collect();
         if !of_leader.is_empty() && !is_loss_told {
-            add(LOSSES, "acks=1: a record that only its leader has may be lost", Some(of_leader));
+            add(LOSSES, "acks=1: a record that has not been replicated may be lost", Some(of_leader));
         }
         let (mut repeated, mut unordered) = (BTreeSet::new(), BTreeSet::new());
         for event in events {
@@ -207,11 +208,11 @@ impl Recorder<'_> {
             }
         }
         if !repeated.is_empty() && !expects(&["no-duplicates"]) {
-            let why = "enable.idempotence=false: a record that is sent again may be stored again";
+            let why = "enable.idempotence=false: a retry may create a duplicate";
             add(&["duplicate"], why, Some(repeated.into_iter().collect()));
         }
         if !unordered.is_empty() && !expects(&["offset-order"]) {
-            let why = "enable.idempotence=false with several requests in flight: a later one may be stored first";
+            let why = "enable.idempotence=false with multiple in-flight requests: records may be reordered";
             add(&["nonmonotonic-send", "int-nonmonotonic-send"], why, Some(unordered.into_iter().collect()));
         }
         let (mut without_leader, mut unstable) = (Vec::new(), Vec::new());
@@ -224,10 +225,10 @@ impl Recorder<'_> {
             }
         }
         if !without_leader.is_empty() {
-            add(&["unseen"], "there is no leader to read from when the run ends", Some(without_leader));
+            add(&["unseen"], "the partition has no leader to read from at the end of the run", Some(without_leader));
         }
         if !unstable.is_empty() {
-            add(&["unseen"], "the last records are not committed yet when the run ends", Some(unstable));
+            add(&["unseen"], "the last records are still uncommitted at the end of the run", Some(unstable));
         }
     }
 }

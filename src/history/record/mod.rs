@@ -1,18 +1,21 @@
-//! Makes the history of a run from its events.
+//! Builds the history of a run from its events.
 //!
-//! A process of Jepsen has one operation at a time, and a producer has many sends in flight. So a client is as many processes as it has
-//! calls at once, and one that was not answered is never used again.
+//! A Jepsen process runs one operation at a time, but a producer can have many sends in flight. Each client therefore maps to one
+//! process per concurrent call. A process whose operation ends with an unknown outcome is never reused.
 //!
-//! Classification: an answer is `:ok`, a refusal of a record that was sent once `:fail`, and all else `:info`. With acks=1 an answer promises
-//! little. The history says so, and where acks=all producers write to the same partition it is `:info`, so that their records are judged.
+//! An acknowledged send is `:ok`, a send that was rejected on its only attempt is `:fail`, and any other send is `:info`. An
+//! acknowledgment with acks=1 does not guarantee durability, and the history is annotated accordingly. If acks=all producers write
+//! to the same partition, acks=1 sends are recorded as `:info` instead, so that the acks=all records can still be checked.
 //!
-//! Sends that were in flight at once and are stored in another order are one operation: Jepsen compares those of one process only.
+//! Concurrent sends that are stored out of order are merged into one operation, because Jepsen compares the order of sends only
+//! within a process.
 //!
-//! At the end the history has one more client, which reads every partition from its beginning, as Jepsen's tests do. Without it nothing
-//! could be said of records that no consumer had come to. It sees what the leader's log has for a reader with `read_committed`.
+//! As in Jepsen's tests, an extra client reads every partition from the beginning at the end of the run. Without this final read,
+//! records that no consumer reached could not be checked. The final read sees the leader's log as a `read_committed` consumer
+//! would.
 //!
-//! Invariant: only what a client could see is in an operation. What retention and compaction removed, and what the settings do not
-//! promise, stands beside them.
+//! Invariant: an operation contains only information that its client could observe. Records removed by retention and compaction,
+//! and anomalies that the configuration allows, are stored as separate annotations.
 
 mod ends;
 mod overtaken;
@@ -29,7 +32,8 @@ use super::{Action, Function, History, Key, Moment, Operation, OperationOutcome,
 use ends::Hidden;
 use values::Values;
 
-/// The history of a run. `promises`: those of its scenario, which say how its clients read and what may be lost.
+/// Returns the history of a run. `promises` holds the scenario's guarantees, which determine the clients' isolation levels and
+/// whether data loss is allowed.
 #[must_use]
 pub fn record(events: &[Event], promises: &Promises) -> History {
     let view = View::of(events);
@@ -67,19 +71,19 @@ struct Recorder<'r> {
     names: Names,
     history: History,
     keys: BTreeMap<TopicPartition, Key>,
-    /// The name of each client, as an index in the history's texts.
+    /// The name of each client, as an index into the history's string table.
     clients: BTreeMap<ProcessId, u32>,
     producers: BTreeMap<ProcessId, Producer>,
     consumers: BTreeMap<ProcessId, Consumer>,
-    /// The number of processes so far.
+    /// The number of Jepsen processes allocated so far.
     processes: i64,
-    /// With which `acks` each partition was written.
+    /// The `acks` settings that producers used for each partition.
     acks: BTreeMap<TopicPartition, BTreeSet<Acks>>,
 }
 
 #[derive(Default)]
 struct Producer {
-    /// Processes without an operation.
+    /// The producer's Jepsen processes that have no operation in progress.
     idle: Vec<i64>,
     sends: BTreeMap<SendId, OpenSend>,
     transaction: Option<OpenTransaction>,
@@ -90,31 +94,31 @@ struct OpenSend {
     invoked: Moment,
     action: Action,
     partition: TopicPartition,
-    /// It was sent again, so that a refusal says nothing of the first attempt.
+    /// Whether the record was retried. After a retry, a rejection does not prove that the first attempt failed.
     is_repeated: bool,
 }
 
 struct OpenTransaction {
     process: i64,
     invoked: Moment,
-    /// In the order of their numbers.
+    /// The transaction's sends, sorted by send id.
     sends: Vec<(SendId, Action)>,
 }
 
 struct Consumer {
     process: i64,
-    /// When its last operation completed: the next poll begins there.
+    /// The completion time of the consumer's last operation, which is used as the start of its next poll.
     since: Moment,
     assigned: BTreeSet<Key>,
     is_member: bool,
-    /// Partitions that a rebalance moved since its last poll.
+    /// The partitions that rebalances have moved since the consumer's last poll.
     rebalanced: BTreeSet<Key>,
 }
 
-/// The order within one event.
+/// The relative order of history entries that come from the same event.
 #[derive(Clone, Copy)]
 enum Phase {
-    /// A consumer lets a partition go that it takes again at another place.
+    /// A consumer releases a partition in order to reassign it at a different position.
     Released = 0,
     Assigned = 2,
     Invoked = 4,
@@ -246,9 +250,9 @@ impl Recorder<'_> {
         self.complete(client, Operation { function, outcome, actions, ..Operation::empty(open.process, open.invoked, at) });
     }
 
-    /// Adds an operation of a producer.
+    /// Adds a completed producer operation to the history.
     fn complete(&mut self, client: ProcessId, operation: Operation) {
-        // A process without an answer is never used again.
+        // A process whose operation has an unknown outcome is never reused.
         if operation.outcome != OperationOutcome::Info {
             self.producers.entry(client).or_default().idle.push(operation.process);
         }
@@ -256,14 +260,16 @@ impl Recorder<'_> {
         self.history.operations.push(Operation { client, ..operation });
     }
 
-    /// A poll has returned. It began when the operation before it had completed: the trace does not say when exactly.
+    /// Records a completed poll. The trace does not show when a poll starts, so the poll is assumed to start when the consumer's
+    /// previous operation completed.
     fn poll(&mut self, event: &Event, poll: &PollFacts) {
         let (client, completed) = (event.process, moment(event, Phase::Completed));
         let key = self.key(poll.partition);
         let reads_committed = self.promises.read_committed.contains(&client);
         let mut actions = Vec::with_capacity(poll.records.len());
         for record in &poll.records {
-            // Jepsen's checker knows readers with `read_committed` alone. Others may see records of open and aborted transactions.
+            // Jepsen's checker assumes `read_committed` consumers. For other consumers, omit the records of open and aborted
+            // transactions, which they are allowed to see.
             if reads_committed || !self.hidden.contains(poll.partition, record.offset, record.leader_epoch) {
                 let value = Scalar::Number(self.values.read(poll.partition, record.offset, record.digest));
                 actions.push(Action { is_read: true, key, value, offset: Some(record.offset.0) });
@@ -286,7 +292,7 @@ impl Recorder<'_> {
         self.history.operations.push(operation);
     }
 
-    /// A position that the application sets is an assignment: Jepsen's clients have no other way to go somewhere else.
+    /// Records a seek by the application as an assignment, because Jepsen's clients have no other way to change position.
     fn set_position(&mut self, event: &Event, partition: TopicPartition, why: PositionReason) {
         let key = self.key(partition);
         let consumer = self.consumer(event.process, moment(event, Phase::Released));
@@ -321,7 +327,7 @@ impl Recorder<'_> {
         self.history.operations.push(operation);
     }
 
-    /// A client ended. What it had not been answered may have taken place.
+    /// Handles the termination of a client. The client's pending operations get an unknown outcome.
     fn end(&mut self, client: ProcessId, at: Moment) {
         self.end_transaction(client, OperationOutcome::Info, at);
         let sends = std::mem::take(&mut self.producers.entry(client).or_default().sends);
@@ -353,7 +359,7 @@ impl Recorder<'_> {
             let new = Consumer { process, since, assigned: BTreeSet::new(), is_member: false, rebalanced: BTreeSet::new() };
             self.consumers.insert(client, new);
         }
-        self.consumers.get_mut(&client).expect("it is there or was put there")
+        self.consumers.get_mut(&client).expect("the consumer was inserted above")
     }
 
     fn client(&mut self, client: ProcessId) -> u32 {

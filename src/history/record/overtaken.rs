@@ -1,4 +1,4 @@
-//! Sends that a later one of the same producer has overtaken.
+//! Handles sends that were overtaken by a later send from the same producer.
 
 use std::collections::BTreeMap;
 
@@ -6,8 +6,8 @@ use super::Recorder;
 use crate::history::{Function, Key, Operation, OperationOutcome};
 
 impl Recorder<'_> {
-    /// Makes one operation of two sends that were in flight at once and are stored the other way round. Apart they would be those of two
-    /// processes, whose order nobody promises.
+    /// Merges two concurrent sends into one operation if they were stored in reverse order. As separate operations, the sends would
+    /// belong to different processes, and the checker would not compare their order.
     pub(super) fn join_overtaken(&mut self) {
         let mut lanes: BTreeMap<(Option<u32>, Key), Vec<usize>> = BTreeMap::new();
         for (index, operation) in self.history.operations.iter().enumerate() {
@@ -33,7 +33,7 @@ impl Recorder<'_> {
             }
         }
         for (earlier, later) in joined {
-            // Its own process: that of the first send may have gone on before the second was answered.
+            // Use a new process, because the first send's process may have been reused before the second send completed.
             let process = self.new_process();
             let Some(second) = self.history.operations.get_mut(later) else { continue };
             let (actions, completed) = (std::mem::take(&mut second.actions), second.completed);

@@ -1,7 +1,7 @@
-//! Gives each record that was sent a number, and finds the number of a record that was read.
+//! Assigns a unique number to each record that is sent, and looks up the number of each record that is read.
 //!
-//! Jepsen's values are unique. Here an application may send equal records, so a record that was read is told by its offset: it is the one
-//! that was acknowledged there.
+//! Jepsen requires unique values, but a simulated application can send identical records. A consumed record is therefore matched to
+//! the send that was acknowledged at the same offset.
 
 use std::collections::BTreeMap;
 
@@ -10,25 +10,25 @@ use crate::ids::{Digest, Offset, ProcessId, SendId, TopicPartition};
 
 #[derive(Default)]
 pub(super) struct Values {
-    /// What was sent, by number, with the partition that it went to in the end.
+    /// The final destination partition of each sent record, indexed by record number.
     sent: Vec<TopicPartition>,
-    /// The numbers of each producer's sends with one `SendId`: it counts from 1 again after a restart.
+    /// The record numbers for each producer and `SendId`. There can be several, because send ids start again at 1 after a restart.
     by_send: BTreeMap<(ProcessId, SendId), Vec<usize>>,
-    /// How many of those have been asked for.
+    /// The number of entries in `by_send` that have already been looked up, per producer and `SendId`.
     asked: BTreeMap<(ProcessId, SendId), usize>,
-    /// Equal records.
+    /// The groups of identical records in each partition.
     equal: BTreeMap<(TopicPartition, Digest), Equal>,
-    /// What is known to be, or taken to be, at a place.
+    /// The number of the record that is known or assumed to be at each offset.
     placed: BTreeMap<(TopicPartition, Offset, Digest), usize>,
     is_placed: Vec<bool>,
-    /// Numbers for records that nobody sent.
+    /// The next number to assign to a record that was read but never sent.
     foreign: usize,
 }
 
 #[derive(Default)]
 struct Equal {
     numbers: Vec<usize>,
-    /// All before this one have a place.
+    /// An index into `numbers` below which every record has been matched to an offset.
     next: usize,
 }
 
@@ -74,7 +74,7 @@ impl Values {
         self.by_send.get(&(producer, send))?.last().copied()
     }
 
-    /// The next send of this number, in the order of the events: its partition and its value.
+    /// Returns the partition and value of the next send with the given id, in event order.
     pub(super) fn invoked(&mut self, producer: ProcessId, send: SendId) -> Option<(TopicPartition, i64)> {
         let asked = self.asked.entry((producer, send)).or_default();
         let number = *self.by_send.get(&(producer, send))?.get(*asked)?;
@@ -82,7 +82,7 @@ impl Values {
         Some((*self.sent.get(number)?, value_of(number)))
     }
 
-    /// The value of a record that was read.
+    /// Returns the history value of a consumed record.
     pub(super) fn read(&mut self, partition: TopicPartition, offset: Offset, digest: Digest) -> i64 {
         let place = (partition, offset, digest);
         if let Some(number) = self.placed.get(&place) {
@@ -92,7 +92,7 @@ impl Values {
         while equal.numbers.get(equal.next).is_some_and(|number| self.is_placed.get(*number) == Some(&true)) {
             equal.next += 1;
         }
-        // If all equal ones have their places, one of them is stored again.
+        // If every identical record already has an offset, this record is a duplicate of one of them.
         let number = equal.numbers.get(equal.next).or(equal.numbers.last()).copied().unwrap_or_else(|| {
             self.foreign += 1;
             self.foreign - 1
