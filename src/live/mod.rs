@@ -1,16 +1,13 @@
 //! A live session is a running cluster that accepts commands. `tribunal shell` uses a session with three brokers.
 //!
 //! Each command takes effect at the next whole millisecond of simulated time after all earlier events. The simulation then runs
-//! until the command completes. No simulated time passes between commands.
+//! until the command completes. No simulated time passes between commands, and two commands never share a timestamp.
 //!
 //! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the same seed, except for the
 //! scenario text in `RunStarted`. To guarantee this, each command is appended to the scenario text and parsed by the scenario
-//! reader before it is executed. Each client also gets an explicit `number` that reflects the order in which the clients were
-//! started.
+//! reader before it is executed. Each client also gets an explicit `number`, assigned in start order.
 //!
 //! The [`outside`] module runs a session in real time, with external clients connected to it.
-//!
-//! Two commands can never take effect at the same simulated time.
 
 mod client_text;
 mod cluster_text;
@@ -86,8 +83,7 @@ pub struct Live {
     stop: Arc<AtomicBool>,
     /// The gate that connects external clients and paces the session's clock, if the cluster is being served.
     gate: Option<Box<dyn Gate>>,
-    /// The external clients, indexed by `client.id`. Each client also has a name in the scenario text, which cannot contain dots or
-    /// spaces.
+    /// The external clients, indexed by `client.id`. Each client also has a scenario name, which cannot contain dots or spaces.
     applications: BTreeMap<String, (String, ProcessId)>,
     /// The startup events, buffered until the gate is opened. The value is `None` if no gate is pending.
     early: Option<Vec<LocatedEvent>>,
@@ -128,8 +124,7 @@ impl Live {
         Self::run(SessionScript::new(seed), None).expect("an empty session is a valid scenario")
     }
 
-    /// Starts the cluster that a [`ClusterText`] defines, ready for a gate to be opened. Returns an error if the definition is
-    /// invalid.
+    /// Starts the cluster that a [`ClusterText`] defines, ready for a gate. Returns an error if the definition is invalid.
     pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, Mistake> {
         Self::run(SessionScript::of_cluster(seed, cluster), Some(Vec::new()))
     }
@@ -146,8 +141,7 @@ impl Live {
         let ends = scenario.faults.iter().map(|fault| {
             let begins = match fault.when {
                 When::At(at) => at,
-                // The trigger time is unknown, but the scenario reader checks the run's duration only against the fault's delay and
-                // duration.
+                // The scenario reader checks only that the fault's delay and duration fit within the run.
                 When::After(_, wait) => Instant::ZERO.plus(wait),
             };
             begins.plus(fault.lasts.unwrap_or(Duration::ZERO))
@@ -186,8 +180,7 @@ impl Live {
         Ok(live)
     }
 
-    /// Registers a flag that interrupts commands. A command returns early when `stop` is set, and the next command resumes from
-    /// that point.
+    /// Registers an interrupt flag. A command returns early when `stop` is set, and the next command resumes from that point.
     pub fn stop_by(&mut self, stop: Arc<AtomicBool>) {
         self.stop = stop;
     }
@@ -316,8 +309,7 @@ impl Live {
         self.script.whole(Duration((end / 1_000 + 1) * 1_000).min(DURATION_MAX))
     }
 
-    /// Runs an admin command, written in the syntax of `do` in `[[admin]]`, and waits for its response. An invalid command returns
-    /// an error and has no effect.
+    /// Runs an `[[admin]]` command (a `do` value) and waits for its response. An invalid command fails and has no effect.
     pub fn order(&mut self, command: &str) -> Result<Answer, Mistake> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
@@ -336,8 +328,7 @@ impl Live {
         Ok(Answer { code, responses: std::mem::take(&mut self.responses) })
     }
 
-    /// Starts a consumer that reads while the session runs, and returns its name and process id. Returns the same errors as
-    /// [`Live::order`].
+    /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::order`].
     pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), Mistake> {
         let (id, number) = self.script.next_client('c');
         let keys = reader.as_keys();
@@ -420,8 +411,7 @@ impl Live {
         self.run_until(at, |_| false);
     }
 
-    /// Runs the simulation until `is_done` returns true or `limit` elapses, checking every 10 ms. Returns whether the condition was
-    /// met.
+    /// Runs the simulation until `is_done` returns true or `limit` elapses, checking every 10 ms. Returns `false` on timeout.
     pub fn wait_until(&mut self, limit: Duration, is_done: impl Fn(&Self) -> bool) -> bool {
         const INTERVAL: Duration = Duration::from_millis(10);
         let end = self.now().plus(limit);
@@ -559,8 +549,7 @@ impl Live {
     /// Returns the processes that each fault target matches, or `None` if a fault matches no process. A fault without a target is
     /// left out of the script, because `run` would reject the saved scenario.
     fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, Mistake> {
-        // Some commands, such as starting a consumer, do not advance the simulation. Advance it here so that no two commands share
-        // the same time.
+        // Two commands must not share a timestamp, but some commands, such as starting a consumer, do not advance the simulation.
         if self.now() < self.last_command_at {
             self.run_until(self.last_command_at, |_| false);
         }

@@ -50,7 +50,7 @@ pub const ANOMALIES: &[AnomalyKind] = &[
         "acknowledged records and reads",
     ),
     kind(INCONSISTENT_OFFSETS, "Two different records were observed at the same offset.", "records with offsets"),
-    kind(DUPLICATE, "The same record is stored at more than one offset.", "records with offsets"),
+    kind(DUPLICATE, "A record is stored at more than one offset.", "records with offsets"),
     kind(ABORTED_READ, "A consumer read a record from a failed send or transaction.", "failed sends or transactions"),
     kind(
         PRECOMMITTED_READ,
