@@ -97,7 +97,7 @@ impl Placer {
         let in_turn = |start: usize| (0..racks).map(move |step| (start + step) % racks);
         let (start, round) = (self.start % racks, self.round);
         let leads = in_turn(start).find_map(|rack| Some((rack, self.racks.get_mut(rack)?.unfenced.next(round)?)));
-        let (mut skipped, leader) = leads.map(|(rack, leader)| (Some(rack), leader)).expect("at least one rack has an unfenced broker");
+        let (mut skipped, leader) = leads.map(|(rack, leader)| (Some(rack), leader)).expect("a rack has an unfenced broker");
         replicas.push(leader);
         // Skip the leader's rack on the first pass, because that rack has already supplied a replica.
         let mut rack = start;

@@ -152,7 +152,7 @@ impl Observer {
         let taken = match response {
             Response::Fetch(fetched) => self.handle_fetched(from, fetched, cx),
             Response::FetchSnapshot(piece) => self.add_snapshot_part(from, &piece, cx),
-            other => panic!("{from} answered a fetch with {:?}", other.api()),
+            other => panic!("unexpected response from {from} to a fetch: {:?}", other.api()),
         };
         match or_halt(taken, cx) {
             Some(NextFetch::AtOnce) => {

@@ -81,7 +81,7 @@ impl QuorumMember {
             Response::EndQuorumEpoch(response) => self.handle_epoch_response(from, response.0, cx),
             Response::Fetch(response) => self.handle_fetch_response(from, response, cx),
             Response::FetchSnapshot(response) => self.handle_snapshot_response(from, &response, cx),
-            other => panic!("{from} answered a quorum request with {:?}", other.api()),
+            other => panic!("unexpected response from {from} to a quorum request: {:?}", other.api()),
         }
     }
 

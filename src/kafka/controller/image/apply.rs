@@ -79,7 +79,7 @@ impl MetadataImage {
         assert!(offset >= self.end, "records must be applied once and in offset order");
         self.end = offset.next();
         if let MetadataRecord::RegisterBroker(record) = record {
-            assert_eq!(record.epoch, BrokerEpoch(offset.0), "the broker epoch must equal the offset of the registration record (KIP-903)");
+            assert_eq!(record.epoch, BrokerEpoch(offset.0), "the broker epoch must equal the registration offset (KIP-903)");
             assert!(record.fenced, "a newly registered broker must be fenced");
         }
         self.apply_record(record)
