@@ -1,24 +1,26 @@
-//! Catches failed assertions of machines. Such a failure is a result of the run, so it must not end the program or print to the
-//! terminal.
+//! Catches failed assertions in the simulated state machines.
+//!
+//! A failed assertion is reported as the result of the run, so it must not terminate the program or print to the terminal.
 
 use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, PanicHookInfo, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
 thread_local! {
-    /// Whether this thread runs a machine's step. Apart from the message, because it is set in every turn, and a flag costs nothing.
+    /// Whether this thread is running a state machine step. The flag is separate from the message because it is set on every step
+    /// and must be cheap to update.
     static IS_GUARDED: Cell<bool> = const { Cell::new(false) };
-    /// The message of the step's panic.
+    /// The message of the most recent panic inside a step.
     static MESSAGE: RefCell<String> = const { RefCell::new(String::new()) };
 }
 
 static HOOK: Once = Once::new();
 
-/// Runs a machine's step. Errors: the message of the failed assertion, with its file and line.
+/// Runs one step of a state machine. If the step panics, returns the panic message with its file and line as an error.
 pub(crate) fn guarded(step: impl FnOnce()) -> Result<(), String> {
     HOOK.call_once(|| {
-        // The hook is the only one that gets the location of a panic. It is global, and panics outside of a step go to the previous
-        // hook.
+        // Only a panic hook can see the location of a panic. The hook is global, so panics outside a step are forwarded to the
+        // previous hook.
         let previous = take_hook();
         set_hook(Box::new(move |panic| {
             if !note(panic) {
@@ -26,14 +28,14 @@ pub(crate) fn guarded(step: impl FnOnce()) -> Result<(), String> {
             }
         }));
     });
-    // A replay is guarded as a whole, and each of its steps too.
+    // Guards can nest, because a replay is guarded as a whole and each of its steps is guarded too.
     let outer = IS_GUARDED.replace(true);
     let outcome = catch_unwind(AssertUnwindSafe(step));
     IS_GUARDED.set(outer);
     outcome.map_err(|_| MESSAGE.take())
 }
 
-/// Keeps the message of a panic inside a step. False when this thread runs no step.
+/// Saves the message of a panic inside a step. Returns `false` if this thread is not running a step.
 fn note(panic: &PanicHookInfo<'_>) -> bool {
     if !IS_GUARDED.get() {
         return false;

@@ -1,9 +1,9 @@
-//! The way of a message: from the outbox of its sender, through the faults of its link, to a turn of its receiver.
+//! Message delivery, from the sender's outbox through any link faults to the receiver.
 //!
-//! A link may lose a message when it leaves (cut, loss) and when it arrives (cut); then TCP sends it again, see `retransmission`. It is
-//! lost for good when nobody is left to receive it.
+//! A message can be lost on departure, because of a network partition or packet loss, or on arrival, because of a network
+//! partition. TCP then retransmits the message (see `retransmission`). A message is dropped permanently when its receiver is gone.
 //!
-//! Invariant: each message that was sent is later either delivered or dropped, and that is an event.
+//! Invariant: every sent message is eventually either delivered or dropped, and an event records the outcome.
 
 use std::sync::Arc;
 
@@ -19,20 +19,20 @@ use crate::protocol::Request;
 use crate::scenario::MessageSpec;
 use crate::time::{Duration, Instant, Trail};
 
-/// The subject of choices about resets. No API has this number.
+/// The subject ID for random choices about connection resets. The value does not collide with any API key.
 const RESET: u64 = 1_000;
-/// Added to the subject of a message for choices about its second copy.
+/// The offset added to a message's subject ID for random choices about its duplicate.
 const COPY: u64 = 1 << 32;
-/// `request.timeout.ms` of the profile `fast`.
+/// The maximum extra delay of a duplicate request, which equals `request.timeout.ms` in the `fast` profile.
 const LATE_COPY_MAX: Duration = Duration::from_secs(3);
 
-/// Whether the server answers a request: a producer with acks=0 gets no answer.
+/// Returns whether a request expects a response. A produce request with acks=0 gets no response.
 pub(super) fn wants_answer(request: &Request) -> bool {
     !matches!(request, Request::Produce(produce) if produce.acks == Acks::None)
 }
 
 impl Body {
-    /// The subject of choices about this message.
+    /// Returns the subject that identifies random choices about this message.
     pub(super) fn subject(&self, from: ProcessId, to: ProcessId) -> Subject {
         match self {
             Self::Request(_, request) => Subject::message(from, to, request.api() as u8, false),
@@ -41,7 +41,7 @@ impl Body {
         }
     }
 
-    /// Whether the server answers it.
+    /// Returns whether this message is a request that expects a response.
     pub(super) fn wants_answer(&self) -> bool {
         match self {
             Self::Request(_, request) => wants_answer(request),
@@ -53,7 +53,7 @@ impl Body {
         matches!(self, Self::Request(..))
     }
 
-    /// `None` for a reset.
+    /// Returns the message's API and direction, or `None` for a connection reset.
     pub(super) fn kind(&self) -> Option<MessageSpec> {
         match self {
             Self::Request(_, request) => Some(MessageSpec { api: request.api(), is_response: false }),
@@ -64,7 +64,7 @@ impl Body {
 }
 
 impl World {
-    /// Sends the messages of a turn and closes the connections that it closes.
+    /// Applies the effects of a turn by sending its messages and closing its connections.
     pub(super) fn apply_effects(&mut self, from: ProcessIndex, mut effects: Vec<Effect>) {
         for effect in effects.drain(..) {
             match effect {
@@ -74,28 +74,29 @@ impl World {
                 Effect::Disconnect { reply_to } => self.disconnect(reply_to.connection, Step::NONE),
                 Effect::RefuseLogin { reply_to, cause } => self.refuse_connection(reply_to.connection, cause),
                 Effect::HandOver(reply) => self.outside.hand_over(self.slots[from].id, *reply),
-                // `World::end` ends the process.
+                // `World::end` terminates the process.
                 Effect::Halt { .. } | Effect::Exit => {}
             }
         }
         self.events.reuse(effects);
     }
 
-    /// Drops a message whose sender has ended before it left.
+    /// Drops a message whose sender terminated before the message was sent.
     pub(super) fn drop_unsent(&mut self, from: ProcessIndex, outgoing: &Outgoing) {
         let Outgoing { sent, origin, to, .. } = *outgoing;
         let fact = NetworkFact::MessageDropped { sent, to, why: DropReason::SenderDied, fault: None };
         self.emit(self.id(from), Trail { cause: sent, origin }, fact);
     }
 
-    /// The same while answers are harmed, or for an answer that no turn has sent.
+    /// Sends a message after applying any response faults. This path is used while response faults are active and for responses
+    /// created outside a turn.
     pub(super) fn send_with_answer_faults(&mut self, from: ProcessIndex, outgoing: Outgoing) {
         if let Some(unharmed) = self.harm_answer(from, outgoing) {
             self.send(from, unharmed);
         }
     }
 
-    // Every message of a run comes through here, from one loop.
+    // This function is on the hot path, because every message in a run passes through it from a single loop.
     #[inline(always)]
     fn send(&mut self, from: ProcessIndex, outgoing: Outgoing) {
         let Outgoing { sent, origin, to: receiver, payload } = outgoing;
@@ -118,13 +119,13 @@ impl World {
             Payload::Response { reply_to: ReplyTo { connection, purpose, correlation, .. }, response } => {
                 let (body, sequence) = (Body::Response(correlation, response), self.network.next_launch());
                 let flight = Flight { sent, origin, from, to, connection, purpose, body, sequence };
-                // The client may have closed the connection since its request, for example after a timeout.
+                // The client may have closed the connection after sending the request, for example on a timeout.
                 if self.network.get(connection).is_some_and(|connection| connection.is_open) {
                     self.launch(flight);
                 } else {
                     self.drop_message(&flight, DropReason::Closed, None);
                 }
-                // Behind the inputs that wait already: those have been read.
+                // Queue the next requests after the existing inputs, which the server has already read.
                 let next = self.network.next_requests(connection);
                 self.slots[from].inbox.extend(next.into_iter().map(PendingInput::Message));
             }
@@ -140,24 +141,25 @@ impl World {
         }
     }
 
-    /// A client has closed a connection, or has ended: it takes no answer any more. The requests that it has sent may still arrive.
+    /// Cleans up after a client closes a connection or terminates. The client receives no more responses, but its in-flight
+    /// requests may still arrive.
     pub(super) fn leave_connection(&mut self, connection: ConnectionNumber, why: DropReason) {
         self.discard_held(connection, Way::Responses, why);
         self.stop_connecting(connection, why);
         self.network.answers.forget_call(connection);
     }
 
-    /// Closes the connections to a server that has ended.
+    /// Resets the connections to a server that has terminated.
     pub(super) fn reset_connections(&mut self, server: ProcessIndex, kind: CrashKind) {
-        // The operating system closes the sockets of an ended process at once. A machine without power closes nothing, and its
-        // clients notice only by their timeouts.
+        // The operating system immediately closes the sockets of a terminated process. After a power failure, nothing closes the
+        // sockets, so clients notice only when their requests time out.
         if kind != CrashKind::Process {
             return;
         }
         for number in self.network.connections_to(server) {
             let Some(client) = self.network.get(number).map(|connection| connection.client) else { continue };
             let subject = Subject::link(self.id(server), self.id(client), 0);
-            // Only a pin suppresses a reset: `pin = "reset b1->p1 = silence"`.
+            // Only a pinned choice can suppress a reset, for example `pin = "reset b1->p1 = silence"`.
             if self.choices.choose(ChoiceKind::Reset, subject, Odds::Chance { ppm: 1_000_000 }) == 1 {
                 self.reset(number, Step::NONE, CloseReason::Reset);
             } else if let Some(connection) = self.network.get_mut(number) {
@@ -166,8 +168,8 @@ impl World {
         }
     }
 
-    /// A server closes a connection. The client learns of it when the reset arrives; requests that arrive until then are dropped.
-    /// `cause`: an event that explains it, if the trace has one.
+    /// Closes a connection from the server side. The client finds out when the reset arrives, and any requests that reach the
+    /// server in the meantime are dropped. `cause` is the event that explains the disconnect, if there is one.
     pub(super) fn disconnect(&mut self, number: ConnectionNumber, cause: Step) {
         self.close_by_server(number, cause, CloseReason::Reset);
     }
@@ -183,7 +185,7 @@ impl World {
         }
     }
 
-    /// Sends a reset to the client of a connection.
+    /// Sends a connection reset to the client.
     fn reset(&mut self, number: ConnectionNumber, cause: Step, why: CloseReason) {
         let Some(connection) = self.network.get(number) else { return };
         if !connection.is_open || connection.is_reset_suppressed {
@@ -194,18 +196,19 @@ impl World {
         self.launch(Flight { sent: Step::NONE, origin: cause, from, to, connection: number, purpose, body, sequence });
     }
 
-    /// Sends a message.
+    /// Puts a message on the network and applies any link faults.
     pub(super) fn launch(&mut self, flight: Flight) {
-        // The latency is drawn first, even for a message that is lost: its draw numbers the message on its link, and the choices of
-        // loss, delay and duplication use the same number. So a fault does not change the choices of later messages.
+        // Choose the latency first, even if the message will be lost. That choice assigns the message's sequence number on its
+        // link, which the loss, delay and duplication choices reuse. As a result, a fault does not change the random choices for
+        // later messages.
         let subject = flight.body.subject(self.id(flight.from), self.id(flight.to));
         let law = self.setup.latency(flight.from, flight.to);
         let (latency, nth) = self.choices.choose_counted(ChoiceKind::Latency, subject, law);
-        // Shared from here on: a message is large, and each function that takes it would copy it.
+        // Wrap the message in an `Arc`, because it is large and would otherwise be copied on every call.
         let Some(flight) = self.wait_for_connection(Arc::new(flight)) else { return };
         let cut = self.network.faults.cut(flight.from, flight.to);
         let faults = self.network.faults.for_message(flight.from, flight.to, flight.body.kind());
-        // Asked without a fault as well, since a pin may lose any message.
+        // Make the loss choice even without a fault, because a pinned choice can drop any message.
         let loss = Odds::Chance { ppm: faults.loss.map_or(0, |(_, ppm)| ppm) };
         let is_lost = cut.is_none() && self.choices.choose_nth(ChoiceKind::Loss, subject, nth, loss) == 1;
         if self.is_held_up(&flight) {
@@ -215,7 +218,7 @@ impl World {
         if cut.is_some() || is_lost {
             let (why, fault) =
                 if cut.is_some() { (DropReason::Cut, cut) } else { (DropReason::Loss, faults.loss.map(|(fault, _)| fault)) };
-            // Messages that are in flight already were sent before the lost one, so they still arrive.
+            // Messages that are already in flight were sent before the lost message, so they still arrive.
             let way = Way::of(&flight.body);
             let passes_until = self.network.get_mut(flight.connection).map_or(Instant::ZERO, |known| *known.last_arrival(way));
             self.count_in_flight(&flight);
@@ -238,14 +241,15 @@ impl World {
         }
         let travel_time = Duration(latency).plus(delay.map_or(Duration::ZERO, |(_, by)| by));
         let repeat = Odds::Chance { ppm: faults.duplicate.map_or(0, |(_, ppm)| ppm) };
-        // TCP never delivers bytes twice. What arrives twice is a request that was sent again on another connection.
+        // TCP never delivers the same bytes twice, so a duplicate is modeled as a request that was resent on another connection.
         let is_repeated = flight.body.is_request() && self.choices.choose_nth(ChoiceKind::Duplicate, subject, nth, repeat) == 1;
         if is_repeated {
             let later = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + COPY), nth, law);
-            // One copy in four has waited in a queue: it arrives as late as its client would have waited for the answer.
+            // One in four duplicates is stuck in a queue and can arrive up to a full request timeout late.
             let wait = Odds::Range { low: 0, high: LATE_COPY_MAX.0, quiet: 0 };
             let wait = self.choices.choose_nth(ChoiceKind::Latency, subject.about(subject.what + 2 * COPY), nth, wait);
-            // A late commit sets its group back, and without an epoch for each transaction a late marker ends the next one. On Kafka, too.
+            // As in real Kafka, a late offset commit would rewind the consumer group. Without per-transaction epochs, a late
+            // transaction marker would also end the next transaction.
             let may_wait = self.setup.has_transaction_epochs && !matches!(flight.body, Body::Request(_, Request::OffsetCommit(_)));
             let later = if wait.is_multiple_of(4) && may_wait { later + wait } else { later };
             self.repeat(&flight, travel_time.plus(Duration(later)), faults.duplicate.map(|(fault, _)| fault));
@@ -258,19 +262,19 @@ impl World {
         self.schedule(flight, travel_time);
     }
 
-    /// From now on the message keeps its connection.
+    /// Counts the message as in flight, which keeps its connection from being removed.
     fn count_in_flight(&mut self, flight: &Flight) {
         if let Some(connection) = self.network.get_mut(flight.connection) {
             connection.in_flight += 1;
         }
     }
 
-    /// Lets a message in flight arrive, behind those that were sent before it. Returns the time.
+    /// Schedules a message to arrive after all earlier messages on its connection, and returns the arrival time.
     pub(super) fn schedule(&mut self, flight: Arc<Flight>, travel_time: Duration) -> Instant {
         let earliest = self.now.plus(travel_time);
         let Some(connection) = self.network.get_mut(flight.connection) else { return earliest };
         let last_arrival = connection.last_arrival(Way::of(&flight.body));
-        // A connection keeps the order of its messages, whatever latencies were drawn.
+        // A connection preserves message order regardless of the randomly chosen latencies.
         let arrival = earliest.max(last_arrival.plus(Duration(1)));
         *last_arrival = arrival;
         self.queue.push_message(arrival, flight);
@@ -294,9 +298,9 @@ impl World {
         self.enqueue(Arc::new(Flight { connection, sequence, ..flight.clone() }), travel_time);
     }
 
-    /// A message arrives at its receiver's machine. Returns the turn that handles it, if the receiver is free.
+    /// Handles a message's arrival at its destination. Returns the turn that processes the message if the receiver is idle.
     pub(super) fn arrive(&mut self, flight: Arc<Flight>) -> Option<Turn> {
-        // A copy, since `landed` forgets a closed connection with its last message.
+        // Copy the connection, because `landed` removes a closed connection when its last message arrives.
         let connection = *self.network.get(flight.connection)?;
         if self.is_ahead(&flight) {
             let is_cut = self.network.faults.cut(flight.from, flight.to).is_some();
@@ -326,7 +330,7 @@ impl World {
             self.leave(flight);
             return None;
         }
-        // A stalled disk does not keep a broker from handling the answers to its heartbeats: they have their own thread in Kafka.
+        // A stalled disk does not stop a broker from handling heartbeat responses, because Kafka handles them on a separate thread.
         if flight.purpose == Purpose::Heartbeat && self.slots[to].can_heartbeat() {
             let (input, trail) = self.receive(flight)?;
             let Input::Message(message) = input else { return None };
@@ -335,12 +339,12 @@ impl World {
         self.deliver(to, PendingInput::Message(flight))
     }
 
-    /// A request arrives at the machine of its server. Returns it if the server reads it now.
+    /// Handles a request's arrival at its server. Returns the request if the server can read it now.
     fn take_request(&mut self, flight: Arc<Flight>, connection: &Connection) -> Option<Arc<Flight>> {
         let (number, receiver) = (flight.connection, &self.slots[flight.to]);
         let is_known = receiver.is_up && receiver.incarnation == connection.server_incarnation;
         if is_known && !connection.is_closed_by_server {
-            // Before it has landed: a closed connection is forgotten when nothing of it is left to do.
+            // Admit the request before calling `landed`, which removes a closed connection that has no remaining work.
             let admitted = self.network.admit(flight);
             self.network.landed(number);
             return admitted;
@@ -350,14 +354,14 @@ impl World {
             self.drop_message(&flight, DropReason::Closed, None);
         } else {
             self.drop_message(&flight, DropReason::DeadPeer, None);
-            // The operating system answers for a socket that does not exist with a reset, even if no process runs.
+            // The operating system responds to traffic for an unknown socket with a reset, even if the server process is down.
             self.reset(number, Step::NONE, CloseReason::Reset);
         }
         None
     }
 
-    /// A process takes a message that has arrived. Returns the input and its causes, or `None` when the client has closed the
-    /// connection while the message waited.
+    /// Converts a delivered message into a state machine input and its causes. Returns `None` if the client closed the connection
+    /// while the message was waiting, or if a response fault rejects the request.
     pub(super) fn receive(&mut self, flight: Arc<Flight>) -> Option<(Input, Trail)> {
         let receiver = self.id(flight.to);
         let from = self.id(flight.from);
@@ -367,9 +371,10 @@ impl World {
         }
         let Flight { sent, origin, to, connection, purpose, .. } = *flight;
         if let Body::Reset(why) = flight.body {
-            // Not before the client takes the reset: until then it sends on this connection, and those requests are lost.
+            // Close the connection only when the client processes the reset. Until then, the client keeps sending requests on the
+            // connection, and those requests are lost.
             self.network.close(connection);
-            // The server has closed it, or is gone, so nothing that waits can arrive.
+            // The server has closed the connection or terminated, so no pending request can be delivered.
             self.discard_held(connection, Way::Requests, DropReason::Closed);
             self.leave_connection(connection, DropReason::Closed);
             let fact = NetworkFact::ConnectionClosed { server: from, purpose, connection, why };
@@ -397,7 +402,7 @@ impl World {
         Some((Input::Message(message), Trail { cause, origin }))
     }
 
-    /// Records that a message does not arrive. A reset is lost without an event, as no machine has sent it.
+    /// Records that a message was dropped. A dropped reset produces no event, because no state machine sent it.
     pub(super) fn drop_message(&mut self, flight: &Flight, why: DropReason, fault: Option<FaultIndex>) {
         if flight.sent.some().is_some() {
             let fact = NetworkFact::MessageDropped { sent: flight.sent, to: self.id(flight.to), why, fault };

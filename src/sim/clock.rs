@@ -1,8 +1,11 @@
-//! The two clocks of a process. `mono` starts at 0 with the process and only drifts; deadlines use it. `wall` drifts and jumps;
-//! timestamps of records, retention and segment rolls use it.
+//! The monotonic clock and wall clock of a simulated process.
 //!
-//! Invariant: readings are exact integers. A reading is rounded down, and the true time of a deadline is rounded up, so that no
-//! deadline comes before its local time.
+//! The monotonic clock (`mono`) starts at 0 when the process starts, can drift but never jumps, and is used for deadlines. The wall
+//! clock (`wall`) can both drift and jump, and is used for record timestamps, retention and segment rolling. Both clocks are
+//! derived from *true time*, which is the simulator's global time.
+//!
+//! Invariant: clock readings are exact integers. Readings are rounded down and the true time of a deadline is rounded up, so a
+//! deadline never fires early according to the local clock.
 
 use crate::time::{Instant, Timestamp};
 
@@ -11,56 +14,58 @@ const MILLION: i128 = 1_000_000;
 /// The clocks of one process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Clock {
-    /// The true time at which the readings below were exact.
+    /// The true time at which `mono` and `wall_us` were recorded.
     anchor: Instant,
     mono: Instant,
-    /// µs since 2026-01-01T00:00Z.
+    /// The wall clock reading, in microseconds since 2026-01-01T00:00Z.
     wall_us: i64,
     drift_ppm: i32,
 }
 
 impl Clock {
-    /// Clocks at the start of a run. The wall clock is `offset_us` µs ahead of true time, and both run `drift_ppm` parts per
-    /// million too fast.
+    /// Creates the clocks for the start of a run. The wall clock is `offset_us` microseconds ahead of true time, and both clocks
+    /// run fast by `drift_ppm` parts per million.
     ///
     /// # Panics
-    /// If `drift_ppm` is -1,000,000 or less.
+    ///
+    /// Panics if `drift_ppm` is -1,000,000 or less.
     #[must_use]
     pub fn new(offset_us: i64, drift_ppm: i32) -> Self {
-        assert!(drift_ppm > -1_000_000, "a clock that stops or runs backwards never reaches a deadline");
+        assert!(drift_ppm > -1_000_000, "clock drift must exceed -1,000,000 ppm, or no deadline would ever expire");
         Self { anchor: Instant::ZERO, mono: Instant::ZERO, wall_us: offset_us, drift_ppm }
     }
 
-    /// The monotonic clock at the true time `now`.
+    /// Returns the monotonic clock reading at the true time `now`.
     #[must_use]
     pub fn mono(&self, now: Instant) -> Instant {
         Instant(self.mono.0 + self.local_span(now))
     }
 
-    /// The wall clock at the true time `now`, in whole ms.
+    /// Returns the wall clock reading at the true time `now`, in whole milliseconds.
     #[must_use]
     pub fn wall(&self, now: Instant) -> Timestamp {
-        // A clock that is behind may show a time before the start of the run. That is rounded down as well.
+        // A slow clock can show a time before the start of the run, so negative values must also round down.
         Timestamp(Timestamp::RUN_START.0 + self.wall_us_at(now).div_euclid(1_000))
     }
 
-    /// How far the wall clock is ahead of true time, in µs.
+    /// Returns the offset of the wall clock from true time, in microseconds. A positive offset means that the clock is ahead.
     #[must_use]
     pub fn offset_us(&self, now: Instant) -> i64 {
         self.wall_us_at(now) - i64::try_from(now.0).expect("runs are shorter than 292,000 years")
     }
 
-    /// How much too fast both clocks run, in parts per million.
+    /// Returns the drift of both clocks in parts per million. A positive drift means that the clocks run fast.
     #[must_use]
     pub fn drift_ppm(&self) -> i32 {
         self.drift_ppm
     }
 
-    /// The first true time at which the monotonic clock shows `local` or more; never before the last change of the clock.
+    /// Returns the earliest true time at which the monotonic clock reads at least `local`. The result is never earlier than the
+    /// clock's last adjustment.
     #[must_use]
     pub fn true_time(&self, local: Instant) -> Instant {
         let span = local.0.saturating_sub(self.mono.0);
-        // Most clocks do not drift, and a division of 128 bits is slow.
+        // Most clocks do not drift, so skip the slow 128-bit division when possible.
         if self.drift_ppm == 0 {
             return Instant(self.anchor.0.saturating_add(span));
         }
@@ -70,28 +75,28 @@ impl Clock {
         Instant(self.anchor.0.saturating_add(u64::try_from(true_span).unwrap_or(u64::MAX)))
     }
 
-    /// Sets the monotonic clock to 0 for a new incarnation.
+    /// Resets the monotonic clock to 0 for a new incarnation.
     pub fn restart(&mut self, now: Instant) {
-        // The wall clock belongs to the machine and continues.
+        // The wall clock belongs to the hardware, so it keeps running across restarts.
         self.anchor_at(now);
         self.mono = Instant::ZERO;
     }
 
-    /// Changes the rate of both clocks from `now` on.
+    /// Changes the drift of both clocks, starting at `now`.
     pub fn drift(&mut self, now: Instant, drift_ppm: i32) {
-        assert!(drift_ppm > -1_000_000, "a clock that stops or runs backwards never reaches a deadline");
-        // The time until now has passed at the old rate.
+        assert!(drift_ppm > -1_000_000, "clock drift must exceed -1,000,000 ppm, or no deadline would ever expire");
+        // Account for the elapsed time at the old rate before changing the rate.
         self.anchor_at(now);
         self.drift_ppm = drift_ppm;
     }
 
-    /// Moves the wall clock. The monotonic clock does not change.
+    /// Shifts the wall clock by `by_us` microseconds without affecting the monotonic clock.
     pub fn jump(&mut self, by_us: i64) {
         self.wall_us = self.wall_us.saturating_add(by_us);
     }
 
     fn anchor_at(&mut self, now: Instant) {
-        assert!(now >= self.anchor, "true time does not go back");
+        assert!(now >= self.anchor, "simulated time must not go backward");
         let (mono, wall_us) = (self.mono(now), self.wall_us_at(now));
         *self = Self { anchor: now, mono, wall_us, drift_ppm: self.drift_ppm };
     }

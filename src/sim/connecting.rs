@@ -1,12 +1,13 @@
-//! How a connection comes about while a fault keeps its client from the server.
+//! Connection establishment while a fault prevents the client from reaching the server.
 //!
-//! The client's system asks again and again. Its first question that gets through connects, and what the client has sent meanwhile
-//! follows. Kafka's clients, and brokers as clients, give up before the system does: after `socket.connection.setup.timeout.ms`, and
-//! after twice that time when it happens again, up to `socket.connection.setup.timeout.max.ms`.
+//! The client's operating system retransmits its connection request (SYN) until one attempt gets through. Any requests that the
+//! client sent in the meantime are then delivered. Kafka clients, including brokers that act as clients, time out before the
+//! operating system does. The timeout starts at `socket.connection.setup.timeout.ms` and doubles after each failure, up to
+//! `socket.connection.setup.timeout.max.ms`.
 //!
-//! On a good link a connection takes no time here, and needs no entry in the queue.
+//! On a healthy link, a simulated connection is established instantly and needs no entry in the event queue.
 //!
-//! The times between two questions were measured with Linux 6.18.
+//! The SYN retransmission intervals were measured on Linux 6.18.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -20,7 +21,8 @@ use crate::event::{CloseReason, ConnectionNumber, DropReason, FaultIndex, Purpos
 use crate::ids::ProcessId;
 use crate::time::{Duration, Instant};
 
-/// When a system asks, after the beginning. At the last of these times it gives up.
+/// The times at which the operating system sends a SYN, relative to the first attempt. The last entry is the time at which the
+/// connection attempt fails.
 const QUESTIONS: [Duration; 12] = [
     Duration::ZERO,
     Duration::from_millis(1_000),
@@ -35,36 +37,37 @@ const QUESTIONS: [Duration; 12] = [
     Duration::from_millis(69_000),
     Duration::from_millis(134_700),
 ];
-/// The subject of choices about connecting. No API has this number.
+/// The subject ID for random choices about connection setup. The value does not collide with any API key.
 const CONNECTING: u64 = 2_000;
 
-/// A connection that does not exist yet.
+/// A connection that is still being established.
 #[derive(Clone, Debug)]
 pub(super) struct Attempt {
     since: Instant,
-    /// How many questions were lost.
+    /// The number of SYN attempts that have been lost.
     asked: usize,
-    /// When the client gives up.
+    /// The time at which the client's connection setup timeout expires.
     gives_up: Instant,
     why: DropReason,
     fault: Option<FaultIndex>,
-    /// The requests that wait for the connection, in order.
+    /// The requests that are waiting for the connection, in send order.
     held: VecDeque<Arc<Flight>>,
 }
 
 impl Attempt {
-    /// The time of the next question, or that at which the client gives up.
+    /// Returns the time of the next SYN or of the client's timeout, whichever comes first.
     fn due(&self) -> Instant {
         let next = QUESTIONS.get(self.asked).map_or(self.gives_up, |after| self.since.plus(*after));
         next.min(self.gives_up)
     }
 }
 
-/// How often a client has given up in vain, by server and purpose, since it was connected last.
+/// The number of consecutive connection setup timeouts for each combination of client, server and purpose.
 pub(super) type SetupFailures = tribunal_model::sorted::SortedMap<(ProcessIndex, ProcessIndex, Purpose), u32>;
 
 impl World {
-    /// A client has opened a connection. If a fault keeps its question from the server, or the answer from the client, its requests wait.
+    /// Starts establishing a new connection. If a fault blocks the handshake in either direction, the client's requests wait for
+    /// the connection.
     pub(super) fn begin_connecting(&mut self, number: ConnectionNumber) {
         let Some((why, fault)) = self.obstacle(number) else { return };
         let since = self.now;
@@ -74,7 +77,7 @@ impl World {
         self.network.attempts.insert(number, attempt);
     }
 
-    /// The connections that a process has opened and that do not exist yet.
+    /// Returns the connections that a process has opened but that are not yet established.
     pub(super) fn connecting_of(&self, client: ProcessIndex) -> Vec<(ProcessId, Purpose)> {
         if self.network.attempts.is_empty() {
             return Vec::new();
@@ -84,7 +87,7 @@ impl World {
         own.map(|connection| (self.id(connection.server), connection.purpose)).collect()
     }
 
-    /// Keeps a request whose connection does not exist yet. Returns it if the connection does.
+    /// Holds a request until its connection is established. Returns the request if the connection is already established.
     pub(super) fn wait_for_connection(&mut self, flight: Arc<Flight>) -> Option<Arc<Flight>> {
         if self.network.attempts.is_empty() {
             return Some(flight);
@@ -99,7 +102,7 @@ impl World {
         None
     }
 
-    /// The client's system asks again, or the client gives up.
+    /// Retries the connection handshake, or fails the connection if the setup timeout has expired.
     pub(super) fn connect_again(&mut self, number: ConnectionNumber) {
         let Some(mut attempt) = self.network.attempts.remove(&number) else { return };
         let Some((client, server, purpose)) = self.network.get(number).map(|known| (known.client, known.server, known.purpose))
@@ -121,7 +124,7 @@ impl World {
             return;
         }
         self.network.setup_failures.remove(&peer);
-        // The server may have been restarted since the client began.
+        // The server may have restarted since the client started connecting.
         let incarnation = self.slots[server].incarnation;
         if let Some(connection) = self.network.get_mut(number) {
             connection.server_incarnation = incarnation;
@@ -132,7 +135,7 @@ impl World {
         }
     }
 
-    /// Drops the requests of a client that does not wait for its connection any more.
+    /// Drops the waiting requests of a client that has abandoned its connection attempt.
     pub(super) fn stop_connecting(&mut self, number: ConnectionNumber, why: DropReason) {
         if let Some(attempt) = self.network.attempts.remove(&number) {
             self.drop_unconnected(attempt, why, None);
@@ -146,7 +149,7 @@ impl World {
         }
     }
 
-    /// What keeps a client from being connected now.
+    /// Returns the reason why the connection cannot be established now, if any.
     fn obstacle(&mut self, number: ConnectionNumber) -> Option<(DropReason, Option<FaultIndex>)> {
         let (client, server) = self.network.get(number).map(|connection| (connection.client, connection.server))?;
         let faults = &self.network.faults;
@@ -156,18 +159,18 @@ impl World {
         if self.is_silent(server) {
             return Some((DropReason::DeadPeer, None));
         }
-        // Only with a fault: without one no choice comes up.
+        // Make the random choice only if a packet loss fault is active.
         let (fault, ppm) = faults.for_message(client, server, None).loss?;
         let subject = Subject::link(self.id(client), self.id(server), CONNECTING);
         let is_lost = self.choices.choose(ChoiceKind::Loss, subject, Odds::Chance { ppm }) == 1;
         is_lost.then_some((DropReason::Loss, Some(fault)))
     }
 
-    /// How long the client waits for this connection.
+    /// Returns the client's setup timeout for this connection.
     fn setup_timeout(&mut self, number: ConnectionNumber) -> Duration {
         let longest = QUESTIONS.last().copied().unwrap_or(Duration::ZERO);
         let Some(connection) = self.network.get(number).copied().filter(|connection| !connection.is_outside) else {
-            // An application has its own time-outs.
+            // External clients enforce their own timeouts.
             return longest;
         };
         let (first, most) = self.setup.connection_setup_timeouts(connection.client);

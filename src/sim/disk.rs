@@ -1,21 +1,24 @@
-//! A simulated disk: files with a page cache over a device, folders whose entries need a sync of their own, and faults.
+//! A simulated disk with a page cache, power failures and injectable faults.
 //!
-//! | file | holds |
+//! Writes go to the page cache and become durable only when the file is synced. As on Linux, a directory must be synced separately
+//! to make its entries durable. The disk counts its calls, and the simulator chooses their latency (see [`Calls`]).
+//!
+//! Invariant: synced state survives a power failure. The synced state includes each file's synced prefix, each directory's entries
+//! as of the last [`Disk::sync_folder`], and each log directory's subdirectories as of its last sync. Only a sync that fails or
+//! falsely reports success can break this invariant.
+//!
+//! Random choices determine what happens to unsynced state in a power failure. A file keeps an arbitrary prefix of its unsynced
+//! bytes, so a batch can be torn even within a sector, and one sector of that prefix may be missing. A directory keeps a prefix of
+//! its unsynced operations, because file systems journal those operations in order.
+//!
+//! | file | content |
 //! |---|---|
-//! | `disk` | the calls |
+//! | `disk` | the disk operations |
 //! | `power` | power failures |
-//! | `file` | one file: its bytes, and which of them are on the device |
-//! | `entries` | one folder: its names, and the operations that are not synced |
-//! | `faults` | the rules that make calls fail |
-//! | `struck` | appends and reads that a rule has struck |
-//!
-//! Invariant: what was synced survives a power failure: the synced prefix of a file, the entries of a folder as of the last
-//! [`Disk::sync_folder`], and the folders of a log directory as of the last sync of that directory. The rest is a choice. A file
-//! keeps any part of its unsynced suffix, so that a batch may be torn even inside a sector, and one sector of that part may be
-//! missing. A folder keeps a first part of its unsynced operations, since file systems journal them in order. Only syncs that fail
-//! or lie break this.
-//!
-//! The disk counts its calls; the world draws their latency (see [`Calls`]).
+//! | `file` | the contents of a file, and which bytes are durable |
+//! | `entries` | the entries of a directory, and its unsynced operations |
+//! | `faults` | the rules that make disk calls fail |
+//! | `struck` | the behavior of appends and reads under a fault |
 
 mod entries;
 mod faults;
@@ -31,7 +34,7 @@ use bytes::Bytes;
 
 pub use faults::{DiskRule, Faulted, RuleScope, SECTOR_BYTES};
 
-/// The old name of [`RuleScope`].
+/// A deprecated alias for [`RuleScope`].
 #[deprecated(note = "renamed to `RuleScope`")]
 pub type Place = RuleScope;
 
@@ -46,34 +49,34 @@ use entries::{Entries, Operation};
 use faults::{DiskCall, DiskRules, Strike};
 use file::DiskFile;
 
-/// The disk of one server. Clones share each folder until one of them changes it.
+/// A server's simulated disk. Clones share each directory until one of the clones modifies it.
 #[derive(Clone, Debug, Default)]
 pub struct SimDisk {
     folders: SortedMap<Folder, Arc<Entries>>,
-    /// The operations on folders since the last sync of their log directory.
+    /// The subdirectory operations performed since the last sync of the enclosing log directory.
     unsynced: Vec<FolderOperation>,
     calls: Calls,
     faults: DiskRules,
-    /// The sum of the lengths of all files.
+    /// The total size of all files, in bytes.
     used: u64,
     capacity: Option<u64>,
-    /// The wall clock of the server, for the modification times of files.
+    /// The server's wall clock time, which is used for file modification times.
     wall: Timestamp,
 }
 
-/// The calls of a turn, by kind of latency.
+/// The number of disk calls made in one turn, grouped by latency class.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Calls {
-    /// Appends, truncations, renames, deletions.
+    /// The number of appends, truncations, renames and deletions.
     pub writes: u32,
     pub reads: u32,
-    /// Syncs of files and folders.
+    /// The number of file and directory syncs.
     pub syncs: u32,
-    /// The additional time of stalled calls.
+    /// The total extra latency of stalled calls.
     pub stalled: Duration,
 }
 
-/// An operation on the folders of a log directory.
+/// An operation on a subdirectory of a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum FolderOperation {
     Made(Folder),
@@ -89,54 +92,56 @@ impl FolderOperation {
 }
 
 impl SimDisk {
-    /// Whether there were calls since they were last taken.
+    /// Returns whether any disk calls have been made since the counters were last reset.
     #[must_use]
     pub fn was_called(&self) -> bool {
         self.calls != Calls::default()
     }
 
-    /// The calls since the last time.
+    /// Returns the disk call counters and resets them.
     pub fn take_calls(&mut self) -> Calls {
         std::mem::take(&mut self.calls)
     }
 
-    /// The sum of the lengths of all files.
+    /// Returns the total size of all files, in bytes.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.used
     }
 
-    /// Limits the sum of the lengths of all files; `None`: no limit. What is there already stays.
+    /// Sets the disk capacity in bytes, or removes the limit if `bytes` is `None`. Existing data is kept even if it exceeds the new
+    /// capacity.
     pub fn set_capacity(&mut self, bytes: Option<u64>) {
         self.capacity = bytes;
     }
 
-    /// Adds a rule. Of several rules that match a call the first one strikes.
+    /// Adds a fault rule. If several rules match a disk call, the first matching rule applies.
     pub fn add_rule(&mut self, rule: DiskRule) {
         self.faults.add(rule);
     }
 
-    /// Removes the rules of a fault.
+    /// Removes the rules that the given fault added.
     pub fn remove_rule(&mut self, id: FaultIndex) {
         self.faults.remove(id);
     }
 
-    /// Whether rules have struck calls since the last time.
+    /// Returns whether a fault has affected any disk calls that have not yet been reported.
     #[must_use]
     pub fn has_faulted(&self) -> bool {
         self.faults.has_struck()
     }
 
-    /// The calls that rules have struck since the last time, in order.
+    /// Removes and returns the unreported disk calls that faults have affected, in order.
     pub fn take_faulted(&mut self) -> Vec<Faulted> {
         self.faults.take_struck()
     }
 
-    /// Removes a file as if it had never existed. Returns its length, or `None` when there is no such file.
+    /// Removes a file as if it had never existed. Returns the file's length, or `None` if the file does not exist.
     pub fn lose_file(&mut self, file: FilePath) -> Option<u64> {
         let entries = Arc::make_mut(self.folders.get_mut(&file.folder)?);
         let lost = entries.take(file.name)?.length();
-        // Otherwise a power failure could undo an operation on the file and so bring it back.
+        // Discard the file's unsynced operations, because a power failure could otherwise undo a rename or deletion and restore the
+        // file.
         entries.unsynced.retain(|operation| operation.subject() != file.name);
         self.used -= lost;
         Some(lost)
@@ -154,12 +159,12 @@ impl SimDisk {
         Ok(file)
     }
 
-    /// The folder. Creates it when it does not exist.
+    /// Returns the entries of a directory, creating the directory if it does not exist.
     fn make_folder(&mut self, folder: Folder) -> &mut Entries {
         let unsynced = &mut self.unsynced;
         let entries = self.folders.entry(folder).or_insert_with(|| {
-            // Log directories exist from the start, and folders of deleted partitions are renamed ones. So only these are new
-            // entries.
+            // Only a partition directory counts as a new entry. Log directories exist from the start, and the directories of
+            // deleted partitions are created by renaming.
             if let Folder::Log(..) = folder {
                 unsynced.push(FolderOperation::Made(folder));
             }
@@ -168,7 +173,7 @@ impl SimDisk {
         Arc::make_mut(entries)
     }
 
-    /// The rule that makes this call fail. A stall only adds to the latency.
+    /// Returns the fault that makes this call fail, if any. A stall only adds latency and does not fail the call.
     fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<Strike> {
         if self.faults.is_quiet() {
             return None;
@@ -182,7 +187,8 @@ impl SimDisk {
         Some(strike)
     }
 
-    /// Lets a rule fail a change of an entry or of a file's length. Such a change is atomic: it fails as a whole.
+    /// Fails a change to a directory entry or file length if a fault rule matches. Such changes are atomic, so they never partially
+    /// succeed.
     fn fail_change(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.writes += 1;
         let Some(strike) = self.strike(DiskCall::Change, file) else { return Ok(()) };
@@ -190,7 +196,7 @@ impl SimDisk {
         Err(StorageError::Io(file.to_string()))
     }
 
-    /// Appends without a fault. When the disk gets full, the first part of the bytes stays in the file, as with a short write.
+    /// Appends bytes without applying fault rules. If the disk fills up, the bytes that fit stay in the file, as in a short write.
     fn put(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
         let room = self.capacity.map_or(u64::MAX, |capacity| capacity.saturating_sub(self.used));
         let is_too_much = bytes.len() as u64 > room;
@@ -239,13 +245,13 @@ impl Disk for SimDisk {
     }
 
     fn rename(&mut self, from: FilePath, to: FilePath) -> Result<(), StorageError> {
-        assert!(from.folder == to.folder, "files are renamed within their folder");
-        // By the new name: a file is replaced by a rename, and a rule for that file must strike it.
+        assert!(from.folder == to.folder, "a file can only be renamed within its directory");
+        // Match rules against the new name, because a rule for a file must also apply when a rename replaces that file.
         self.fail_change(to)?;
         let missing = || StorageError::NoSuchFile(from.to_string());
         let entries = Arc::make_mut(self.folders.get_mut(&from.folder).ok_or_else(missing)?);
         let file = entries.take(from.name).ok_or_else(missing)?;
-        // The replaced file is kept until the folder is synced: before that a power failure may bring it back.
+        // Keep the replaced file until the directory is synced, because a power failure could restore it until then.
         let replaced = entries.put(to.name, file);
         self.used -= replaced.as_ref().map_or(0, DiskFile::length);
         entries.unsynced.push(Operation::Renamed { from: from.name, to: to.name, replaced });
@@ -253,12 +259,12 @@ impl Disk for SimDisk {
     }
 
     fn rename_folder(&mut self, from: Folder, to: Folder) -> Result<(), StorageError> {
-        assert!(from.directory() == to.directory(), "a folder is renamed within its log directory");
-        // Rules match files. No file has this name, so rules for single files do not strike.
+        assert!(from.directory() == to.directory(), "a directory can only be renamed within its log directory");
+        // Rules match on file paths, so use a name that no real file has. Rules for individual files then do not apply.
         self.fail_change(from.file(FileName::Temporary(u8::MAX)))?;
         let Some(entries) = self.folders.remove(&from) else { return Ok(()) };
         let replaced = self.folders.insert(to, entries);
-        assert!(replaced.is_none_or(|old| old.files.is_empty()), "only an empty folder is replaced");
+        assert!(replaced.is_none_or(|old| old.files.is_empty()), "a rename can only replace an empty directory");
         self.unsynced.push(FolderOperation::Renamed { from, to });
         Ok(())
     }
@@ -288,7 +294,8 @@ impl Disk for SimDisk {
     fn sync(&mut self, file: FilePath) -> Result<(), StorageError> {
         self.calls.syncs += 1;
         let Some(strike) = self.strike(DiskCall::Sync, file) else {
-            // The bytes only. The entry of a new file is durable after `sync_folder`, as with fsync on Linux.
+            // Sync only the file's contents. As with fsync on Linux, a new file's directory entry is durable only after
+            // `sync_folder`.
             self.file_mut(file)?.sync();
             return Ok(());
         };
@@ -307,11 +314,11 @@ impl Disk for SimDisk {
             self.faults.note(any_file, strike, None);
             return if strike.fault == DiskFault::SyncLied { Ok(()) } else { Err(StorageError::Io(folder.to_string())) };
         }
-        // `make_mut` copies the folder while a clone of the disk shares it, so only if there is something to change.
+        // Call `make_mut` only if there is something to change, because it copies the directory if a clone of the disk shares it.
         if let Some(entries) = self.folders.get_mut(&folder).filter(|entries| !entries.unsynced.is_empty()) {
             Arc::make_mut(entries).unsynced.clear();
         }
-        // The folders of partitions are entries of their log directory, so its own sync makes them durable.
+        // Partition directories are entries of their log directory, so syncing the log directory makes them durable.
         if let Folder::Root(directory) = folder {
             self.unsynced.retain(|operation| operation.subject().directory() != directory);
         }

@@ -1,4 +1,4 @@
-//! The time that messages take between regions, and over the line to another cluster. It adds to their latency.
+//! The extra message latency between regions and on the link to another cluster.
 
 use super::process::ProcessIndex;
 use crate::choice::Odds;
@@ -7,15 +7,15 @@ use crate::scenario::Geography;
 
 #[derive(Debug)]
 pub(super) struct DistanceTable {
-    /// For each process, the number of its place.
+    /// The index of each process's location.
     places: Vec<Option<usize>>,
     place_count: usize,
-    /// Half the round trip between all pairs of places, row by row, in µs.
+    /// The one-way latency in microseconds (half the round-trip time) for every pair of locations, in row-major order.
     one_way: Vec<u64>,
 }
 
 impl DistanceTable {
-    /// `None` for a scenario without places. `processes`: in the order of their indexes.
+    /// Builds the table, or returns `None` if the scenario defines no locations. `processes` must be in index order.
     pub(super) fn new(geography: &Geography, processes: impl Iterator<Item = ProcessId>) -> Option<Self> {
         if geography.is_empty() {
             return None;
@@ -26,7 +26,7 @@ impl DistanceTable {
         Some(Self { places: processes.map(number).collect(), place_count: names.len(), one_way })
     }
 
-    /// The latency of a message that would have `near` within one place.
+    /// Adds the delay between the locations of `from` and `to` to the local latency `near`.
     pub(super) fn latency(&self, near: Odds, from: ProcessIndex, to: ProcessIndex) -> Odds {
         let place = |index: ProcessIndex| self.places.get(index.as_usize()).copied().flatten();
         let far = place(from).zip(place(to)).and_then(|(from, to)| self.one_way.get(from * self.place_count + to));

@@ -1,54 +1,56 @@
-//! What a fault did to a run. A run in which a fault did nothing says nothing about that fault, and reports say so.
+//! Measures the impact of each fault on a run.
+//!
+//! Reports point out faults that had no effect, because such a run shows nothing about how the cluster handles those faults.
 
 use std::fmt;
 
 use crate::time::Duration;
 
-/// The old name of [`Impact`].
+/// A deprecated alias for [`Impact`].
 #[deprecated(note = "renamed to `Impact`")]
 pub type Proof = Impact;
 
-/// What one fault did.
+/// The measured impact of one fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Impact {
-    /// Messages that never arrived.
+    /// The number of messages that never arrived.
     pub dropped: u64,
-    /// Messages that had to wait: lost ones, which TCP sent again, and those that were sent behind them.
+    /// The number of messages that waited for a TCP retransmission, including the messages queued behind a lost message.
     pub held: u64,
     pub delayed: u64,
-    /// Requests that arrived twice.
+    /// The number of requests that arrived twice.
     pub duplicated: u64,
     pub killed: u64,
     pub started: u64,
-    /// Processes that got a request to shut down.
+    /// The number of processes that were asked to shut down.
     pub asked: u64,
-    /// Bytes lost from disks.
+    /// The number of bytes lost from disks.
     pub bytes_lost: u64,
     pub files_lost: u64,
-    /// Disk calls that failed, stalled or returned wrong data.
+    /// The number of disk calls that failed, stalled or returned wrong data.
     pub disk_calls: u64,
-    /// Requests that were not carried out.
+    /// The number of requests that were rejected without being processed.
     pub refused: u64,
-    /// Commands given to the admin client.
+    /// The number of commands sent to the admin client.
     pub orders: u64,
-    /// Turns of processes whose clocks it had changed.
+    /// The number of turns that ran with a clock skewed by this fault.
     pub readings_skewed: u64,
-    /// How long processes were down or paused, summed over them.
+    /// The total time that the affected processes were down or paused.
     pub stopped: Duration,
-    /// A disk kept its data, because it held the last in-sync copy of some partition.
+    /// Whether a disk was protected from data loss because it held the last in-sync replica of a partition.
     pub was_spared: bool,
-    /// The target matched no process.
+    /// Whether the fault's target matched no process.
     pub was_missed: bool,
 }
 
 impl Impact {
-    /// The answers that a fault of answers has harmed.
+    /// Returns the number of responses that a response fault dropped, delayed or replaced with an error.
     #[must_use]
     pub fn answers(&self) -> u64 {
         self.dropped + self.delayed + self.refused
     }
 
-    /// Whether the fault had no effect on the run.
+    /// Returns whether the fault had no effect on the run.
     #[must_use]
     pub fn is_nothing(&self) -> bool {
         *self == Self { was_spared: self.was_spared, was_missed: self.was_missed, ..Self::default() }
@@ -61,16 +63,16 @@ impl fmt::Display for Impact {
             (self.killed, "killed 1 process", "killed", "processes"),
             (self.asked, "shut down 1 server", "shut down", "servers"),
             (self.started, "started 1 process", "started", "processes"),
-            (self.held, "held up 1 message", "held up", "messages"),
+            (self.held, "blocked 1 message", "blocked", "messages"),
             (self.dropped, "dropped 1 message", "dropped", "messages"),
-            (self.delayed, "slowed 1 message", "slowed", "messages"),
-            (self.duplicated, "repeated 1 request", "repeated", "requests"),
-            (self.refused, "refused 1 request", "refused", "requests"),
-            (self.disk_calls, "failed 1 disk call", "failed", "disk calls"),
-            (self.orders, "gave 1 order", "gave", "orders"),
+            (self.delayed, "delayed 1 message", "delayed", "messages"),
+            (self.duplicated, "duplicated 1 request", "duplicated", "requests"),
+            (self.refused, "rejected 1 request", "rejected", "requests"),
+            (self.disk_calls, "affected 1 disk call", "affected", "disk calls"),
+            (self.orders, "sent 1 admin command", "sent", "admin commands"),
             (self.files_lost, "lost 1 file", "lost", "files"),
             (self.bytes_lost, "lost 1 byte", "lost", "bytes"),
-            (self.readings_skewed, "skewed 1 reading", "skewed", "readings"),
+            (self.readings_skewed, "skewed 1 clock reading", "skewed", "clock readings"),
         ];
         let mut parts = counts
             .into_iter()
@@ -84,7 +86,7 @@ impl fmt::Display for Impact {
             parts.push(format!("stopped for {}", self.stopped));
         }
         if self.was_spared {
-            parts.push("spared: last in-sync copy".to_owned());
+            parts.push("disk protected: last in-sync replica".to_owned());
         }
         if self.was_missed {
             parts.push("missed: the target matched no process".to_owned());

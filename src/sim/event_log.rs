@@ -1,4 +1,4 @@
-//! The events of a run since its host last took them, and buffers that turns use again.
+//! Buffers the events of a run until the host collects them, and recycles the buffers that turns use.
 
 use std::panic::Location;
 
@@ -12,7 +12,7 @@ use crate::time::{Instant, Trail};
 pub(super) struct EventLog {
     events: Vec<LocatedEvent>,
     next_step: Step,
-    /// Empty buffers of earlier turns, so that most turns allocate nothing.
+    /// Empty buffers recycled from earlier turns, so that most turns need no allocation.
     spare_events: Vec<LocatedEvent>,
     spare_effects: Vec<Vec<Effect>>,
 }
@@ -22,7 +22,7 @@ impl EventLog {
         Self { events: Vec::new(), next_step: Step(0), spare_events: Vec::new(), spare_effects: Vec::new() }
     }
 
-    /// The step that the next event gets.
+    /// Returns the step number that the next event will receive.
     pub(super) fn next_step(&self) -> Step {
         self.next_step
     }
@@ -35,33 +35,33 @@ impl EventLog {
         step
     }
 
-    /// An empty outbox for the next turn, whose events are numbered from the next step.
+    /// Returns an empty outbox for the next turn. The outbox numbers its events starting at the next step.
     #[inline]
     pub(super) fn outbox(&mut self, last_effect: Option<u32>, connecting: Vec<(ProcessId, Purpose)>) -> Outbox {
         let (events, effects) = (std::mem::take(&mut self.spare_events), self.spare_effects.pop().unwrap_or_default());
         Outbox { events, effects, next_step: self.next_step, effect_count: 0, last_effect, is_dead: false, connecting, peer: None }
     }
 
-    /// Adds the events of a turn; `next_step` is the one after its last event.
+    /// Appends the events of a turn. `next_step` is the step number after the turn's last event.
     pub(super) fn append(&mut self, mut events: Vec<LocatedEvent>, next_step: Step) {
         self.next_step = next_step;
         self.events.append(&mut events);
         self.spare_events = events;
     }
 
-    /// Keeps an empty buffer for later turns.
+    /// Saves an empty buffer for reuse in later turns.
     pub(super) fn reuse(&mut self, effects: Vec<Effect>) {
         if effects.capacity() > 0 {
             self.spare_effects.push(effects);
         }
     }
 
-    /// Moves the events to the end of `into`.
+    /// Moves the buffered events to the end of `into`.
     pub(super) fn take(&mut self, into: &mut Vec<LocatedEvent>) {
         into.append(&mut self.events);
     }
 
-    /// Shows each event, and forgets them.
+    /// Passes each buffered event to `observe` and then clears the buffer.
     pub(super) fn drain(&mut self, observe: &mut dyn FnMut(&Event, &'static Location<'static>)) {
         self.events.iter().for_each(|(event, source)| observe(event, source));
         self.events.clear();

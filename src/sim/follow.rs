@@ -1,6 +1,8 @@
-//! The world follows some events of its machines: `roles` and the bounds of random faults depend on them, and faults wait for them.
+//! Updates the simulator's own state from the events that processes emit.
 //!
-//! Invariant: a fact that is emitted again changes nothing.
+//! Role tracking, the limits on random faults and fault triggers all depend on these events.
+//!
+//! Invariant: processing the same event twice has no additional effect.
 
 use std::sync::Arc;
 
@@ -19,7 +21,7 @@ impl World {
             | Fact::Transaction(_)
             | Fact::Replica(ReplicaFact::HighWatermarkAdvanced { .. })
             | Fact::Log(LogFact::TransactionEnded { .. }) => {}
-            // No trigger is about these.
+            // No fault trigger depends on these events.
             Fact::Network(_) | Fact::Log(_) | Fact::Replica(_) | Fact::Fault(_) | Fact::World(_) => return,
         }
         self.trigger_faults(index, event.at, &event.fact);
@@ -34,19 +36,20 @@ impl World {
             }
             ControllerFact::BrokerFenced { broker, .. } => Arc::make_mut(&mut self.roles).set_fenced(*broker, true),
             ControllerFact::BrokerRegistered { broker, incarnation, .. } => {
-                // A registered broker is fenced until its heartbeats show that it has caught up with the metadata (KIP-631).
+                // A newly registered broker stays fenced until its heartbeats show that it has caught up with the metadata
+                // (KIP-631).
                 Arc::make_mut(&mut self.roles).set_fenced(*broker, true);
                 let index = self.index_of(ProcessId::Broker(*broker));
                 let slot = &mut self.slots[index];
-                // From the registration the controller learns of an unclean shutdown. From then on committed metadata says which
-                // copies count.
+                // The registration informs the controller of any unclean shutdown, so the committed metadata now reflects which
+                // replicas are reliable.
                 slot.has_lost_data = slot.has_lost_data && slot.incarnation != *incarnation;
             }
             ControllerFact::BrokerUnfenced { broker, .. } => {
                 Arc::make_mut(&mut self.roles).set_fenced(*broker, false);
                 let index = self.index_of(ProcessId::Broker(*broker));
                 let slot = &mut self.slots[index];
-                // The broker may have ended before the change was committed.
+                // The broker may have terminated before the change was committed.
                 slot.is_unfenced = slot.is_up;
             }
             _ => {}
@@ -72,7 +75,8 @@ impl World {
                 slot.is_in_quorum = slot.is_in_quorum || matches!(role, QuorumRole::Leader | QuorumRole::Follower);
             }
             RaftFact::VotersChanged { voters } => Arc::make_mut(&mut self.roles).change_voters(process, voters),
-            // Commits are frequent, and `make_mut` copies the roles while a clone of the world shares them.
+            // Skip `make_mut` when possible, because commits are frequent and it copies the roles if a clone of the simulation
+            // shares them.
             RaftFact::MetadataCommitted { end, .. } if self.roles.is_voter_change_pending() => {
                 Arc::make_mut(&mut self.roles).commit_voters(*end);
             }

@@ -1,7 +1,7 @@
-//! Additions to a running world: clients, commands and faults of a live session.
+//! Adds clients, commands and faults to a running simulation during a live session.
 //!
-//! Invariant: additions lie in the future, and the run continues as if the scenario had contained them from the start. A client
-//! emits nothing before it starts, so it makes no difference that its slot did not exist until now.
+//! Invariant: additions take effect in the future, and the run continues as if the scenario had always included them. A client
+//! emits no events before it starts, so adding its slot late does not change the trace.
 
 use std::sync::Arc;
 
@@ -15,10 +15,10 @@ use crate::scenario::Scenario;
 use crate::time::Instant;
 
 impl World {
-    /// Adds the new clients of a scenario, and its commands and faults at `from` and later. The scenario also has all processes of
-    /// this world, with the same numbers.
+    /// Adds a scenario's new clients, along with its commands and faults from time `from` onward. The scenario must also contain
+    /// all existing processes with their current IDs.
     pub(crate) fn grow(&mut self, scenario: &Scenario, from: Instant) {
-        assert!(from > self.now, "additions lie in the future");
+        assert!(from > self.now, "additions to a running simulation must be in the future");
         self.outside.inputs.note(|| WorldInput::Grow { text: scenario.text.clone(), from });
         let setup = Arc::new(Setup::new(scenario));
         let known = self.slots.0.len();
@@ -27,7 +27,7 @@ impl World {
         self.queue.grow(setup.ids());
         for (index, script) in setup.scripts().into_iter().enumerate() {
             let has_new_steps = match self.scripts.get_mut(index) {
-                // Steps before `from` are done. They must not be repeated.
+                // Script steps before `from` have already run and must not be repeated.
                 Some(mine) => mine.extend_from(&script, from),
                 None => {
                     self.scripts.push(script);
@@ -44,9 +44,9 @@ impl World {
         }
     }
 
-    /// Ends a fault at `at`, as if the scenario had said so from the start.
+    /// Ends a fault at time `at`, as if the scenario had specified that end time from the start.
     pub(crate) fn end_fault(&mut self, number: usize, at: Instant) {
-        let fault = FaultIndex(u16::try_from(number).expect("the reader refuses more faults"));
+        let fault = FaultIndex(u16::try_from(number).expect("the scenario parser limits the number of faults"));
         self.outside.inputs.note(|| WorldInput::EndFault { fault, at });
         self.schedule_fault(at, FaultTask::Heal(fault));
     }

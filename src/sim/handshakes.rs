@@ -1,14 +1,16 @@
-//! Who is at the other end of a connection: certificates, logins, and the faults about them.
+//! Connection authentication, including certificates, passwords and security faults.
 //!
-//! The handshakes of TLS and SASL are no messages here. They happen when a server reads the first request of a connection: each end
-//! judges the certificate of the other by its own wall clock, and then the broker gets the login together with the request. A refusal
-//! closes the connection, and for the client it is one that never came about.
+//! The simulator does not model TLS and SASL handshakes as separate messages. Instead, authentication happens when a server reads
+//! the first request on a connection. Each side validates the other side's certificate against its own wall clock, and the broker
+//! then receives the client's credentials along with the request. An authentication failure closes the connection, and the client
+//! sees a failed connection attempt.
 //!
-//! Invariant: a connection is judged once. It outlives the certificates and the password that it began with, unless
-//! `connections.max.reauth.ms` asks for the password again.
+//! Invariant: a connection is authenticated once. The connection stays open after its certificates expire or its password changes,
+//! unless `connections.max.reauth.ms` requires reauthentication.
 //!
-//! Kafka differs: its Java clients report a refusal to their application, which mostly ends. The clients here try again, as librdkafka's
-//! do. Servers and the operator need no password and may do everything. A refused certificate is delayed like a refused password.
+//! Kafka differs: Kafka's Java clients report an authentication failure to the application, which usually exits. Simulated clients
+//! retry instead, as librdkafka does. Simulated servers and the operator need no password and have all permissions. The simulator
+//! also delays a certificate failure in the same way as a password failure.
 
 use std::sync::Arc;
 
@@ -28,39 +30,41 @@ use crate::security::{ANONYMOUS, AclFilter, Identity, Login, Peer, ScramMechanis
 use crate::time::{Duration, Instant, Timestamp, Trail};
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
-/// From so many sessions on those of closed connections are looked for.
+/// The minimum number of sessions at which the sessions of closed connections are cleaned up.
 const SESSIONS_KEPT: usize = 256;
 
-/// The security of a world. Most have none.
+/// The authentication state of a simulation. Most simulations do not enable security.
 #[derive(Clone, Debug)]
 pub(super) struct Handshakes {
     spec: Arc<Security>,
-    /// What the operator's clock shows at the start, in µs after [`Timestamp::RUN_START`]. Certificates are dated by it.
+    /// The operator's wall clock at the start of the run, in microseconds after [`Timestamp::RUN_START`]. Certificate validity
+    /// periods are relative to this time.
     start_us: i64,
     certificates: SortedMap<Holder, Validity>,
-    /// The passwords that clients have, where they are not the first ones.
+    /// The passwords that clients currently use, for users whose password has changed.
     passwords: SortedMap<String, Secret>,
     sessions: SortedMap<ConnectionNumber, Session>,
     sweep_at: usize,
-    /// Who has refused whose certificate, since both were connected last.
+    /// The (verifier, peer) pairs with a certificate failure since their last successful connection.
     refusals: SortedSet<(ProcessIndex, ProcessIndex)>,
 }
 
 #[derive(Clone, Debug)]
 struct Session {
-    /// `None` for a server and the operator.
+    /// The client's identity, or `None` for a server or the operator.
     peer: Option<Arc<Peer>>,
-    /// When a simulated client has to show its password again.
+    /// The time at which a simulated client must reauthenticate.
     ends: Option<Instant>,
     is_refused: bool,
-    /// Its connection was gone at the last sweep. Requests of it may have waited in an inbox then.
+    /// Whether the connection was already gone at the last cleanup. The session is kept for one more round because its requests may
+    /// still be in an inbox.
     is_stale: bool,
 }
 
-/// A request that its server does not read, since the connection was refused.
+/// Indicates that the server did not read a request because the connection failed authentication.
 pub(super) struct Refused;
 
-/// The records that the metadata log of a scenario begins with.
+/// Returns the credential and ACL records that bootstrap a scenario's metadata log.
 pub(super) fn first_records(security: &Security) -> Vec<MetadataRecord> {
     let with_password = security.users.iter().filter(|user| user.can_log_in());
     let passwords = with_password.flat_map(|user| CredentialChange::all(&user.name, Some(Secret::FIRST)));
@@ -109,7 +113,7 @@ impl Handshakes {
         self.passwords.get(user).copied().unwrap_or(Secret::FIRST)
     }
 
-    /// How a simulated client says who it is.
+    /// Returns the identity and credentials that a simulated client presents.
     fn login_of(&self, client: ProcessId, name: &str) -> Peer {
         let user = self.user_of(client);
         let login = match user {
@@ -126,7 +130,7 @@ fn secret_of(fault: FaultIndex) -> Secret {
 }
 
 impl World {
-    /// Lets the end of each certificate be an event.
+    /// Schedules an event for the expiry of each certificate.
     pub(super) fn schedule_expiries(&mut self) {
         let Some(spec) = self.handshakes.as_ref().map(|handshakes| Arc::clone(&handshakes.spec)) else { return };
         for (number, (_, validity)) in (0..).zip(&spec.certificates) {
@@ -138,7 +142,7 @@ impl World {
     pub(super) fn expire_certificate(&mut self, number: u32) {
         let Some(handshakes) = &self.handshakes else { return };
         let Some((holder, validity)) = handshakes.spec.certificates.get(number as usize) else { return };
-        // Unless it was renewed in time.
+        // Skip the event if the certificate has been renewed.
         if handshakes.certificates.get(holder) == Some(validity) {
             let process = if let Holder::Server(server) = holder { *server } else { ProcessId::World };
             let fact = WorldFact::CertificateExpired { holder: Arc::new(holder.to_string()) };
@@ -146,7 +150,8 @@ impl World {
         }
     }
 
-    /// A server is about to read a request. Returns its client, if the server is to judge it.
+    /// Performs the handshake before a server reads a request. Returns the client's identity if the server must authenticate or
+    /// authorize the client.
     pub(super) fn shake_hands(&mut self, flight: &Flight) -> Result<Option<Arc<Peer>>, Refused> {
         let Some(handshakes) = &self.handshakes else { return Ok(None) };
         let known = handshakes.sessions.get(&flight.connection);
@@ -179,7 +184,7 @@ impl World {
         Ok(peer)
     }
 
-    /// The server has the login of a connection, and its later requests come without.
+    /// Records that the server has received a connection's credentials, so that later requests omit them.
     pub(super) fn note_login(&mut self, connection: ConnectionNumber, peer: &Peer) {
         if let Some(session) =
             self.handshakes.as_mut().and_then(|all| all.sessions.get_mut(&connection)).filter(|_| peer.login.is_some())
@@ -199,9 +204,9 @@ impl World {
         all.sessions.insert(connection, Session { peer, ends, is_refused: false, is_stale: false });
     }
 
-    /// Returns the event of a refusal, if there is one.
+    /// Validates the certificates on both sides of a connection. If a certificate is rejected, returns the corresponding event.
     fn judge_certificates(&mut self, flight: &Flight) -> Option<Step> {
-        // The server shows its certificate first.
+        // The server presents its certificate first.
         for (judge, judged) in [(flight.from, flight.to), (flight.to, flight.from)] {
             let holder = self.handshakes.as_ref()?.holder_of(self.id(judged));
             let Some(((from, until), holder)) = holder.and_then(|holder| Some((self.validity_of(&holder)?, holder))) else {
@@ -226,12 +231,12 @@ impl World {
         None
     }
 
-    /// Closes a connection whose certificate or password was refused in the event `cause`.
+    /// Closes a connection whose certificate or password was rejected in the event `cause`.
     pub(super) fn refuse_connection(&mut self, number: ConnectionNumber, cause: Step) {
         let refused = Session { peer: None, ends: None, is_refused: true, is_stale: false };
         self.handshakes.iter_mut().for_each(|all| drop(all.sessions.insert(number, refused.clone())));
         let Some(connection) = self.network.get_mut(number) else { return };
-        // Else a client with a wrong password would keep the broker busy (KIP-306).
+        // Delay the disconnect so that a client with a wrong password cannot keep the broker busy (KIP-306).
         let delay = self.setup.server_config(connection.server).map_or(Duration::ZERO, |config| config.failed_authentication_delay);
         let last_arrival = connection.last_arrival(Way::Responses);
         *last_arrival = self.now.plus(delay).max(*last_arrival);
@@ -268,8 +273,8 @@ impl World {
         }
     }
 
-    /// Says who the client of a connection from outside is. Its host has made the handshakes; the broker gets `login` with the next
-    /// request, and closes the connection if it is wrong.
+    /// Sets the identity of an external client after the host has completed the real handshakes. The broker receives `login` with
+    /// the next request and closes the connection if the credentials are wrong.
     pub fn log_in(&mut self, connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login>) {
         if self.handshakes.is_some() {
             self.outside.inputs.note(|| WorldInput::LogIn { connection, identity: Arc::clone(&identity), login });
@@ -277,26 +282,27 @@ impl World {
         }
     }
 
-    /// The users and the first certificates; `None` in a cluster without security.
+    /// Returns the scenario's users and initial certificates, or `None` if security is disabled.
     #[must_use]
     pub fn security(&self) -> Option<&Security> {
         self.handshakes.as_ref().map(|all| &*all.spec)
     }
 
-    /// The password that the clients of a user have now. The cluster may have another one.
+    /// Returns the password that a user's clients currently use, which may differ from the password stored in the cluster.
     #[must_use]
     pub fn password_of(&self, user: &str) -> Secret {
         self.handshakes.as_ref().map_or(Secret::FIRST, |all| all.password_of(user))
     }
 
-    /// The first and the last time at which the present certificate is valid; `None` if the scenario says nothing about it.
+    /// Returns the inclusive validity period of the holder's current certificate, or `None` if the scenario defines no certificate
+    /// for the holder.
     #[must_use]
     pub fn validity_of(&self, holder: &Holder) -> Option<(Timestamp, Timestamp)> {
         let all = self.handshakes.as_ref()?;
         all.certificates.get(holder).map(|validity| (all.dated(validity.from_us), all.dated(validity.until_us)))
     }
 
-    /// What the wall clock of a process shows; without one, that of the operator.
+    /// Returns the wall clock time of a process, or of the operator if `process` is `None`.
     #[must_use]
     pub fn wall_of(&self, process: Option<ProcessId>) -> Timestamp {
         let index = process.map_or_else(|| self.setup.admin(), |process| self.index_of(process));

@@ -1,7 +1,9 @@
-//! What a world is given while it runs: turns, clients outside and their requests, additions to its scenario.
+//! Records the external inputs to a running simulation so that the run can be replayed.
 //!
-//! Invariant: a world of the same scenario and seed that is given the same inputs in the same order has the same events. So each
-//! function of [`World`] that changes it and is called from outside keeps its call here, if the world keeps them.
+//! The inputs include time advances, external clients and their requests, and additions to the scenario.
+//!
+//! Invariant: the same scenario, seed and sequence of inputs always produce the same events. Therefore, while recording is enabled,
+//! every externally called [`World`] method that changes the simulation records its call here.
 
 use super::queue::EventQueue;
 use std::sync::Arc;
@@ -16,34 +18,34 @@ use crate::scenario::Scenario;
 use crate::security::{Identity, Login};
 use crate::time::Instant;
 
-/// A call of a function of [`World`].
+/// A recorded call to a [`World`] method.
 #[derive(Clone, Debug, PartialEq)]
 pub enum WorldInput {
-    /// `new`, with the text of the scenario. It is the first one.
+    /// A call to `new` with the scenario's text. This input is always recorded first.
     New { text: String, seed: u64 },
-    /// So many calls of `begin_by`, each with the time of the next entry of the queue.
+    /// `count` calls to `begin_by`, each with the time of the next queue entry.
     Entries { count: u32 },
-    /// So many calls of `begin_by` with this time.
+    /// `count` calls to `begin_by` with the time `end`.
     Until { end: Instant, count: u32 },
-    /// `connect`
+    /// A call to `connect`.
     Connect { client: ProcessId, server: ProcessId },
-    /// `send_on`
+    /// A call to `send_on`.
     Send { connection: ConnectionNumber, correlation: CorrelationId, request: Request },
-    /// `tell`
+    /// A call to `tell`.
     Tell { client: ProcessId, fact: Fact },
-    /// `hang_up`
+    /// A call to `hang_up`.
     HangUp { connection: ConnectionNumber },
-    /// `grow`, with the text of the scenario.
+    /// A call to `grow` with the scenario's text.
     Grow { text: String, from: Instant },
-    /// `end_fault`
+    /// A call to `end_fault`.
     EndFault { fault: FaultIndex, at: Instant },
-    /// `begin_call`, or without an API `end_call`.
+    /// A call to `begin_call`, or to `end_call` if `api` is `None`.
     Call { connection: ConnectionNumber, api: Option<u8> },
-    /// `log_in`
+    /// A call to `log_in`.
     LogIn { connection: ConnectionNumber, identity: Arc<Identity>, login: Option<Login> },
 }
 
-/// What a world was given since its host last took that; `None`: it is not kept.
+/// The inputs recorded since the host last collected them, or `None` if recording is disabled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InputLog(Option<Vec<WorldInput>>);
 
@@ -54,7 +56,8 @@ impl InputLog {
         }
     }
 
-    /// The world is to advance to `end`. Most of a session's inputs are these, so equal ones are counted.
+    /// Records a request to advance the simulation to `end`. Most inputs are time advances, so consecutive identical advances are
+    /// stored as a count.
     pub(super) fn note_advance(&mut self, end: Instant, queue: &EventQueue) {
         let Some(inputs) = &mut self.0 else { return };
         let is_next = queue.next_time() == Some(end);
@@ -68,23 +71,23 @@ impl InputLog {
 }
 
 impl World {
-    /// The new world of a scenario keeps its inputs.
+    /// Starts recording the inputs of a newly created simulation.
     pub fn keep_inputs(&mut self, scenario: &Scenario, seed: u64) {
         self.outside.inputs.0 = Some(vec![WorldInput::New { text: scenario.text.clone(), seed }]);
     }
 
-    /// The inputs are not kept any more.
+    /// Stops recording inputs and discards any inputs that have not been collected.
     pub fn forget_inputs(&mut self) {
         self.outside.inputs.0 = None;
     }
 
-    /// The number of inputs since they were taken last.
+    /// Returns the number of recorded inputs that have not yet been collected.
     #[must_use]
     pub fn input_count(&self) -> usize {
         self.outside.inputs.0.as_ref().map_or(0, Vec::len)
     }
 
-    /// Moves the inputs since the last call to the end of `into`, in order.
+    /// Moves the inputs recorded since the previous call to the end of `into`, in order.
     pub fn take_inputs(&mut self, into: &mut Vec<WorldInput>) {
         self.outside.inputs.0.iter_mut().for_each(|inputs| into.append(inputs));
     }

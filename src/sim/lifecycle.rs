@@ -1,9 +1,11 @@
-//! Processes start, crash, restart, pause and resume; and their inputs become turns.
+//! Starts, crashes, restarts, pauses and resumes processes, and converts their inputs into turns.
 //!
-//! A process that is up is *free*, *busy* (its last turn is not over) or *paused*. A busy or paused process keeps its inputs in its
-//! inbox, in order. A crash discards the machine, the inbox and all effects that were not applied; disk and clock stay.
+//! A running process is *free*, *busy* (still finishing its last turn) or *paused*. A busy or paused process queues its inputs in
+//! its inbox, in arrival order. A crash discards the state machine, the inbox and any unapplied effects, but the disk and the clock
+//! survive.
 //!
-//! Invariant: each start has its own incarnation number, and nothing that is meant for one incarnation reaches another.
+//! Invariant: every start has a unique incarnation number, and an input meant for one incarnation never reaches another
+//! incarnation.
 
 use std::sync::Arc;
 
@@ -24,18 +26,18 @@ use crate::time::{Instant, Trail};
 impl World {
     /// Starts a process that is down.
     pub(super) fn start(&mut self, index: ProcessIndex, trail: Trail) {
-        assert!(!self.slots[index].is_up, "only a process that is down can be started");
+        assert!(!self.slots[index].is_up, "cannot start a process that is already running");
         let process = self.keeps_processes.then(|| Arc::new(self.setup.build(index)));
         self.slots[index].start(process, self.now);
         let incarnation = self.slots[index].incarnation;
         let started = self.emit(self.id(index), trail, WorldFact::ProcessStarted { incarnation });
-        // By way of the queue, so that the machine runs after all faults of this instant.
+        // Go through the event queue, so that the process runs only after all faults scheduled for this instant.
         self.slots[index].inbox.push_back(PendingInput::Started(started));
         self.queue.set(index, Timer::TurnEnd, self.now);
         self.note_process_change(ProcessChange::Started(index));
     }
 
-    /// A process crashes. If it is down already, this crash may still take its disk or what was not synced.
+    /// Crashes a process. If the process is already down, the crash can still destroy its disk or its unsynced data.
     pub(super) fn crash(&mut self, index: ProcessIndex, kind: CrashKind, fault: Option<FaultIndex>, trail: Trail) {
         let slot = &mut self.slots[index];
         if !slot.is_up {
@@ -48,7 +50,7 @@ impl World {
         self.end_process(index, kind);
     }
 
-    /// A process ends itself: because of an error, or in a controlled shutdown.
+    /// Terminates a process that exits on its own, either with a fatal error or after a controlled shutdown.
     pub(super) fn exit(&mut self, index: ProcessIndex, error: Option<String>, trail: Trail) {
         let incarnation = self.slots[index].incarnation;
         let fact = match error {
@@ -63,7 +65,7 @@ impl World {
         let (effects, inbox) = self.slots[index].end(kind);
         self.queue.clear(index, Timer::TurnEnd);
         self.queue.clear(index, Timer::Deadline);
-        // The trace has these messages as sent, so it must also have what became of them.
+        // The trace already records these messages as sent, so it must also record that they were dropped.
         for effect in &effects {
             if let Effect::Send(outgoing) = effect {
                 self.drop_unsent(index, outgoing);
@@ -79,7 +81,8 @@ impl World {
             self.drop_message(&flight, DropReason::DeadPeer, None);
         }
         self.discard_held_of(index, kind);
-        // Before the resets: a server with both roles is a client of itself, and must not get a reset from itself.
+        // Close the process's own connections before sending resets. A combined broker and controller is its own client and must
+        // not receive a reset from itself.
         for connection in self.network.forget_client(index) {
             self.leave_connection(connection, DropReason::DeadPeer);
         }
@@ -88,10 +91,10 @@ impl World {
         self.reset_connections(index, kind);
     }
 
-    /// Starts a process that is down, with what its last crash left of its disk.
+    /// Restarts a process that is down, after applying the data loss from its last crash.
     pub(super) fn restart(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
-        // The losses are applied here and not at the crash: until now a further crash could add to them, or the disk could be
-        // spared.
+        // Apply the data loss at restart rather than at the crash, because until now another crash could increase the loss or the
+        // disk could be protected.
         let crash = std::mem::replace(&mut self.slots[index].last_crash, CrashKind::Process);
         match crash {
             CrashKind::Process => {}
@@ -100,7 +103,7 @@ impl World {
         }
         self.slots[index].has_lost_data |= crash != CrashKind::Process;
         self.start(index, trail);
-        // After a scripted fault the scenario has the commands of the operator.
+        // After a scripted fault, the scenario itself must contain the operator's commands.
         if crash == CrashKind::DiskReplaced && fault.is_some_and(is_random) {
             self.replace_voter(index);
         }
@@ -118,7 +121,7 @@ impl World {
 
     fn replace_disk(&mut self, index: ProcessIndex, fault: Option<FaultIndex>, trail: Trail) {
         let slot = &mut self.slots[index];
-        // The rules of the fault were on the old disk.
+        // The fault's rules were attached to the old disk.
         slot.disk_fault = None;
         let bytes = std::mem::replace(&mut slot.disk, Arc::new(SimDisk::default())).bytes();
         self.emit(self.id(index), trail, WorldFact::DiskReplaced { bytes });
@@ -136,7 +139,7 @@ impl World {
         }
     }
 
-    /// Ends one pause. The process continues when no other pause holds it.
+    /// Ends one pause. The process resumes only when no other pause is active.
     pub(super) fn resume(&mut self, index: ProcessIndex, trail: Trail) {
         let slot = &mut self.slots[index];
         slot.pauses = slot.pauses.saturating_sub(1);
@@ -145,24 +148,24 @@ impl World {
         }
         let has_work = slot.is_busy || !slot.inbox.is_empty();
         self.emit(self.id(index), trail, WorldFact::ProcessResumed {});
-        // The timer is still set when the pause was shorter than the turn. If it fired during the pause, it is set again.
+        // The timer is still set if the pause was shorter than the turn. If the timer fired during the pause, set it again.
         if has_work && !self.queue.is_set(index, Timer::TurnEnd) {
             self.slots[index].is_busy = true;
             self.queue.set(index, Timer::TurnEnd, self.now);
         }
     }
 
-    /// The turn of a process is over: applies its effects and begins the next turn, if an input waits.
+    /// Finishes a process's current turn by applying its effects, and begins the next turn if an input is waiting.
     pub(super) fn take_next_input(&mut self, index: ProcessIndex) -> Option<Turn> {
         let slot = &mut self.slots[index];
-        // The messages of the turn stay as well: SIGSTOP stops all threads, also those that send. `resume` sets the timer again.
+        // Hold back the turn's messages too, because SIGSTOP also stops the network threads. `resume` sets the timer again.
         if slot.pauses > 0 {
             return None;
         }
         slot.is_busy = false;
         let effects = std::mem::take(&mut slot.pending_effects);
         if slot.heartbeat.take().is_some() {
-            // Until now the deadline timer was used for heartbeats.
+            // The deadline timer was being used for heartbeats, so restore the normal deadline.
             self.set_deadline_timer(index, self.now);
         }
         self.apply_effects(index, effects);
@@ -183,14 +186,15 @@ impl World {
         self.deliver(index, PendingInput::Deadline)
     }
 
-    /// Gives a process an input: it takes it now, if it is free, or keeps it in its inbox.
+    /// Delivers an input to a process. A free process handles the input immediately, and any other process queues it in its inbox.
     pub(super) fn deliver(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let slot = &mut self.slots[index];
-        // Only commands get here: the network drops messages to a process that is down, and its timers are cleared.
+        // Only a command can reach a process that is down, because the network drops that process's messages and its timers are
+        // cleared.
         if !slot.is_up {
             return None;
         }
-        // An input must not overtake those that wait.
+        // A new input must not overtake inputs that are already queued.
         if slot.is_free() && slot.inbox.is_empty() {
             return self.begin_turn(index, input);
         }
@@ -198,18 +202,18 @@ impl World {
         None
     }
 
-    /// Gives a process an input that it takes after all faults of this instant.
+    /// Queues an input that the process handles after all faults scheduled for this instant.
     pub(super) fn deliver_after_faults(&mut self, index: ProcessIndex, input: PendingInput) {
         let slot = &mut self.slots[index];
         slot.inbox.push_back(input);
         if slot.is_free() {
-            // Busy until then, so that no message of this instant is handled first.
+            // Mark the process as busy so that no message arriving at this instant is handled first.
             slot.is_busy = true;
             self.queue.set(index, Timer::TurnEnd, self.now);
         }
     }
 
-    /// Makes a turn of an input, unless the input has become void while it waited.
+    /// Creates a turn for an input, unless the input became obsolete while it was queued.
     fn begin_turn(&mut self, index: ProcessIndex, input: PendingInput) -> Option<Turn> {
         let (input, trail) = match input {
             PendingInput::Started(started) => (Input::Started, Trail { cause: started, ..Trail::NONE }),
@@ -222,7 +226,7 @@ impl World {
             PendingInput::Deadline => {
                 let slot = &mut self.slots[index];
                 slot.is_deadline_queued = false;
-                // An earlier input may have moved the deadline.
+                // An earlier input may have postponed the deadline.
                 if slot.deadline.is_none_or(|deadline| deadline > slot.clock.mono(self.now)) {
                     self.set_deadline_timer(index, self.now);
                     return None;
@@ -233,17 +237,18 @@ impl World {
         Some(self.turn(index, input, trail))
     }
 
-    /// The turn of a request in a cluster with security, unless its connection is refused.
+    /// Creates the turn for a request in a cluster with security enabled, unless the connection fails authentication.
     #[inline(never)]
     fn begin_guarded_turn(&mut self, index: ProcessIndex, flight: Arc<Flight>) -> Option<Turn> {
         let (connection, peer) = (flight.connection, self.shake_hands(&flight).ok()?);
-        // A fault may answer in the place of the server. Then the login comes with the next request.
+        // If a response fault rejects this request before the server sees it, the credentials are sent with the next request
+        // instead.
         let (input, trail) = self.receive(flight)?;
         peer.iter().for_each(|peer| self.note_login(connection, peer));
         Some(self.turn(index, input, trail).with_peer(peer))
     }
 
-    /// A turn that handles only heartbeats, while a stalled disk keeps the broker busy with another one.
+    /// Creates a turn that handles only heartbeats while the broker's regular turn is blocked on a stalled disk.
     pub(super) fn heartbeat_turn(&mut self, index: ProcessIndex, message: Option<Message>, trail: Trail) -> Turn {
         self.turn(index, Input::Heartbeat(message), trail)
     }
@@ -259,10 +264,10 @@ impl World {
         Turn::new(index, moment, input, self.events.outbox(last_effect, connecting))
     }
 
-    /// Sets the timer for the machine's next deadline, not before `earliest`.
+    /// Sets the timer for the state machine's next deadline, but no earlier than `earliest`.
     pub(super) fn set_deadline_timer(&mut self, index: ProcessIndex, earliest: Instant) {
         let slot = &self.slots[index];
-        // A deadline in the inbox is compared with the clock when its turn comes, see `begin_turn`.
+        // A deadline that is already in the inbox is checked against the clock when it is processed (see `begin_turn`).
         if slot.is_deadline_queued || !slot.is_up {
             return;
         }
@@ -273,7 +278,7 @@ impl World {
     }
 }
 
-/// Draws what survives a power failure as choices of the process whose disk it is.
+/// Decides what survives a power failure, using random choices attributed to the process that owns the disk.
 struct PowerChoices<'a> {
     process: ProcessId,
     choices: &'a mut Choices,
@@ -281,7 +286,8 @@ struct PowerChoices<'a> {
 
 impl PowerChoices<'_> {
     fn choose(&mut self, kind: ChoiceKind, about: &impl Field, high: u64, quiet: u64) -> u64 {
-        // The subject is a hash of the name and not a position in a list: one more file does not change the choices for others.
+        // Identify the choice by a hash of the file name rather than by list position, so that adding a file does not change the
+        // choices for other files.
         let mut name = Vec::new();
         about.put(&mut name);
         let subject = Subject::of(self.process).about(xxhash_rust::xxh64::xxh64(&name, 0));
@@ -303,7 +309,7 @@ impl PowerLuck for PowerChoices<'_> {
     }
 
     fn torn_sector(&mut self, file: FilePath, sectors: u64) -> Option<u64> {
-        // A sector is missing in about one of four failures.
+        // A sector is lost in about one out of four power failures.
         let sector = self.choose(ChoiceKind::TornSector, &file, sectors.saturating_mul(4), sectors);
         Some(sector).filter(|sector| *sector < sectors)
     }

@@ -1,19 +1,26 @@
-//! The simulator: the world as a value, and the hosts that run it.
+//! The deterministic simulator that runs Kafka's state machines on a simulated network, disks and clocks.
 //!
-//! * [`world`]: [`World`](world::World) advances by turns; `setup` is its constant part, `event_log` has its new events, `growth`
-//!   adds to it.
-//! * `queue`: the order of all that happens.
-//! * `process`: the machines and the state that the world keeps for each; `lifecycle` starts, crashes and pauses them; `script` has
-//!   their commands.
-//! * `network`: connections; `carry` moves the messages, `retransmission` and `connecting` do what TCP does about a fault. [`clock`] and [`disk`]: the clocks and disks of processes.
-//! * `faults`: the faults of a run, what they wait for, whom they strike and what they do; `chaos` draws the random ones.
-//!   `roles` knows leaders and voters as committed, and `follow` keeps it up to date.
-//! * [`outside`]: clients that are connected from outside, over sockets. [`inputs`]: what such a run depends on besides its seed.
-//! * `service`: programs of the user's, which call their clients and take their replies out.
-//! * [`host`]: three ways to run the same world.
+//! The entire state of a simulation is one value, the [`World`](world::World), so cloning that value forks a run. The simulator
+//! repeatedly takes the earliest entry from an event queue. In each *turn*, one process handles one input, such as a message or a
+//! timer, and returns the messages that it wants to send. Faults can crash or pause processes, disrupt links, corrupt disks and
+//! skew clocks.
 //!
-//! Invariant: a run is (scenario, seed, pins). The world takes a [`Scenario`](crate::scenario::Scenario) as a value and knows no
-//! file format. Only `host` knows threads and madsim.
+//! Invariant: a run is fully determined by its scenario, seed and pinned choices. The simulator takes a
+//! [`Scenario`](crate::scenario::Scenario) value and is independent of any file format. Only `host` uses threads or madsim.
+//!
+//! | file | content |
+//! |---|---|
+//! | [`world`], `queue` | the simulation loop and the event queue |
+//! | `setup`, `event_log`, `growth` | the immutable configuration, the buffered events, and additions to a running simulation |
+//! | `process`, `lifecycle`, `script` | per-process state; starts, crashes and pauses; scripted commands |
+//! | `network`, `carry` | connections and message delivery |
+//! | `retransmission`, `connecting` | TCP's behavior under network faults |
+//! | [`clock`], [`disk`] | the clocks and disk of each process |
+//! | `faults`, `chaos` | fault injection and random fault generation |
+//! | `roles`, `follow` | the current leaders and voters, derived from events |
+//! | [`outside`], [`inputs`] | external clients that connect over sockets, and the recorded inputs needed to replay such a run |
+//! | `service` | user programs that call simulated clients |
+//! | [`host`] | three interchangeable ways to drive a simulation |
 
 pub(crate) mod assertion;
 mod carry;

@@ -1,12 +1,14 @@
-//! Connections between processes. `carry` moves the messages.
+//! The connections between simulated processes.
 //!
-//! A connection joins one incarnation of its client to one of its server. In each of its two directions messages arrive in the
-//! order in which they were sent, as on TCP. `retransmission` has what a link loses, and `connecting` what waits for a connection.
+//! A connection links one incarnation of a client to one incarnation of a server. As in TCP, the messages in each direction arrive
+//! in the order in which they were sent. `carry` delivers the messages, `retransmission` handles lost messages, and `connecting`
+//! handles connection setup.
 //!
-//! A server reads the next request of a connection when it has answered the one before (`SocketServer` mutes the channel). So of the
-//! batches that a producer has in flight, one at a time is appended, and a long poll holds up what its client asks there next.
+//! A server reads the next request on a connection only after responding to the previous request, just as Kafka's `SocketServer`
+//! mutes the channel. A producer's in-flight batches are therefore appended one at a time, and a long poll blocks later requests on
+//! the same connection.
 //!
-//! Invariant: a client has at most one open connection per server and purpose. Connection numbers are never used again.
+//! Invariant: a client has at most one open connection per server and purpose. Connection numbers are never reused.
 
 use super::connecting::{Attempt, SetupFailures};
 use super::faults::answers::AnswerFaults;
@@ -23,21 +25,21 @@ use tribunal_model::sorted::SortedMap;
 /// A message in flight.
 #[derive(Clone, Debug)]
 pub struct Flight {
-    /// The step of its `MessageSent`.
+    /// The step number of the message's `MessageSent` event.
     pub sent: Step,
-    /// The request on whose behalf it was sent.
+    /// The step number of the request that led to this message.
     pub origin: Step,
     pub from: ProcessIndex,
     pub to: ProcessIndex,
     pub connection: ConnectionNumber,
     pub purpose: Purpose,
     pub body: Body,
-    /// Grows with every message. Orders those that arrive at one instant.
+    /// A sequence number that increases with every message and orders messages that arrive at the same instant.
     pub sequence: u64,
 }
 
 impl Flight {
-    /// The direction of a connection in which it travels.
+    /// Returns the connection and direction in which this message travels.
     pub(super) fn stream(&self) -> (ConnectionNumber, Way) {
         (self.connection, Way::of(&self.body))
     }
@@ -48,7 +50,8 @@ impl Flight {
 pub enum Body {
     Request(CorrelationId, Request),
     Response(CorrelationId, Response),
-    /// The connection has ended: the server's machine refuses or closes it, as with a TCP reset, or the client's own gives it up.
+    /// The connection has ended, either because the server side refused or closed it (a TCP reset) or because the client side timed
+    /// out.
     Reset(CloseReason),
 }
 
@@ -57,29 +60,30 @@ pub(super) struct Connection {
     pub number: ConnectionNumber,
     pub client: ProcessIndex,
     pub server: ProcessIndex,
-    /// The incarnation of the server that accepted it; later ones refuse its messages.
+    /// The server incarnation that accepted the connection. Later incarnations reject the connection's messages.
     pub server_incarnation: Incarnation,
     pub purpose: Purpose,
-    /// The client has not closed it.
+    /// Whether the client's end of the connection is still open.
     pub is_open: bool,
-    /// The server has closed it, and the client may not know that yet.
+    /// Whether the server has closed the connection, possibly without the client knowing yet.
     pub is_closed_by_server: bool,
-    /// A pinned choice suppresses resets, so the client does not learn that the server has ended.
+    /// Whether a pinned choice suppresses resets, which keeps the client from noticing that the server has terminated.
     pub is_reset_suppressed: bool,
-    /// Its client's end is outside the world, see `outside`.
+    /// Whether the client is an external client (see `outside`).
     pub is_outside: bool,
-    /// It is closed, and nothing is left of it.
+    /// Whether the connection is closed, has no remaining work and can be removed.
     is_forgotten: bool,
-    /// Messages in flight in both directions.
+    /// The number of messages in flight in both directions.
     pub in_flight: u32,
-    /// The server has taken a request and not answered it yet.
+    /// Whether the server has read a request and not yet responded to it.
     is_serving: bool,
     last_request: Instant,
     last_response: Instant,
 }
 
 impl Connection {
-    /// When the last message sent so far in a direction arrives. Later ones arrive after it.
+    /// Returns the arrival time of the most recently sent message in the given direction. Later messages must arrive after that
+    /// time.
     pub(super) fn last_arrival(&mut self, way: Way) -> &mut Instant {
         match way {
             Way::Requests => &mut self.last_request,
@@ -87,7 +91,7 @@ impl Connection {
         }
     }
 
-    /// The sender and the receiver of a direction.
+    /// Returns the sender and receiver for the given direction.
     pub(super) fn ends(&self, way: Way) -> (ProcessIndex, ProcessIndex) {
         match way {
             Way::Requests => (self.client, self.server),
@@ -96,23 +100,25 @@ impl Connection {
     }
 }
 
-/// The connections of a world, and the faults of its links.
+/// The connections and link faults of a simulation.
 #[derive(Clone, Debug)]
 pub(super) struct Network {
     connections: Vec<Connection>,
-    /// By connection number: the index in `connections`, or a former one if it was removed. Each message looks up its connection often.
+    /// Maps each connection number to its index in `connections`, because every message looks up its connection several times. The
+    /// index is stale if the connection was removed.
     indexes: Vec<usize>,
-    /// How many of them are forgotten. They are removed when they are half of all, so that the cost per connection is constant.
+    /// The number of finished connections in `connections`. Finished connections are removed once they make up half of the list,
+    /// which keeps the amortized cost constant.
     forgotten: usize,
     /// The open connections of each client.
     routes: Vec<Vec<(ProcessIndex, Purpose, ConnectionNumber)>>,
     opened: u32,
     launched: u64,
-    /// The requests that have arrived behind one that is not answered yet, in the order of their arrival.
+    /// The requests that are waiting for the response to an earlier request on their connection, in arrival order.
     waiting: Vec<Arc<Flight>>,
-    /// The directions in which a message was lost.
+    /// The retransmission state of each connection direction that has lost a message.
     pub recoveries: SortedMap<(ConnectionNumber, Way), Recovery>,
-    /// The connections that do not exist yet.
+    /// The connections that are still being established.
     pub attempts: SortedMap<ConnectionNumber, Attempt>,
     pub setup_failures: SetupFailures,
     pub faults: LinkFaults,
@@ -120,7 +126,7 @@ pub(super) struct Network {
 }
 
 impl Network {
-    /// A network without connections.
+    /// Creates a network with no connections.
     pub(super) fn new(processes: usize) -> Self {
         let routes = vec![Vec::new(); processes];
         Self {
@@ -139,18 +145,18 @@ impl Network {
         }
     }
 
-    /// Raises the number of processes.
+    /// Extends the network to the given number of processes.
     pub(super) fn grow(&mut self, processes: usize) {
         self.routes.resize(processes, Vec::new());
     }
 
-    /// The connection that a client has open to a server.
+    /// Returns the client's open connection to a server for the given purpose.
     pub(super) fn route(&self, client: ProcessIndex, server: ProcessIndex, purpose: Purpose) -> Option<ConnectionNumber> {
         let routes = self.routes.get(client.as_usize())?;
         routes.iter().find(|(to, what, _)| *to == server && *what == purpose).map(|(_, _, number)| *number)
     }
 
-    /// Opens a connection for the client's requests of this purpose.
+    /// Opens a connection that carries the client's requests for the given purpose.
     pub(super) fn open(
         &mut self,
         client: ProcessIndex,
@@ -165,13 +171,13 @@ impl Network {
         number
     }
 
-    /// A connection for the second copy of a request. It is closed for the client, so the response to the copy is dropped.
+    /// Opens a connection for a duplicate request. The client's end is already closed, so the response to the duplicate is dropped.
     pub(super) fn open_for_copy(&mut self, original: ConnectionNumber) -> Option<ConnectionNumber> {
         let Connection { client, server, server_incarnation, purpose, .. } = *self.get(original)?;
         Some(self.add(client, server, server_incarnation, purpose, false))
     }
 
-    /// A connection whose client's end is outside. A client may have several to one server.
+    /// Opens a connection for an external client, which may have several connections to the same server.
     pub(super) fn open_outside(
         &mut self,
         client: ProcessIndex,
@@ -185,7 +191,7 @@ impl Network {
         number
     }
 
-    /// The client closes a connection. False when it was closed already.
+    /// Closes the client's end of a connection. Returns `false` if the connection was already closed.
     pub(super) fn close(&mut self, number: ConnectionNumber) -> bool {
         let Some(connection) = self.get_mut(number).filter(|connection| connection.is_open) else { return false };
         connection.is_open = false;
@@ -197,9 +203,9 @@ impl Network {
         true
     }
 
-    /// Closes all connections of a client that has ended, and returns them.
+    /// Closes and returns all connections of a client that has terminated.
     pub(super) fn forget_client(&mut self, client: ProcessIndex) -> Vec<ConnectionNumber> {
-        // Without events for the connections: the end of the process is one.
+        // Emit no per-connection events, because the event for the process's termination covers them.
         let numbers = self.routes.get_mut(client.as_usize()).map(std::mem::take).unwrap_or_default();
         let outside = self.connections.iter().filter(|connection| connection.is_outside && connection.client == client);
         let outside: Vec<ConnectionNumber> = outside.map(|connection| connection.number).collect();
@@ -218,7 +224,7 @@ impl Network {
         to_it.map(|connection| connection.number).collect()
     }
 
-    /// `None` when the connection is closed and has no message in flight.
+    /// Looks up a connection. Returns `None` if the connection is closed and has no messages in flight.
     pub(super) fn get(&self, number: ConnectionNumber) -> Option<&Connection> {
         let connection = self.connections.get(*self.indexes.get(number.0 as usize)?)?;
         (connection.number == number && !connection.is_forgotten).then_some(connection)
@@ -229,7 +235,7 @@ impl Network {
         (connection.number == number && !connection.is_forgotten).then_some(connection)
     }
 
-    /// Ends the flight of a message that has reached its receiver.
+    /// Records that a message on this connection is no longer in flight.
     pub(super) fn landed(&mut self, number: ConnectionNumber) {
         if let Some(connection) = self.get_mut(number) {
             connection.in_flight -= 1;
@@ -237,7 +243,7 @@ impl Network {
         self.prune(number);
     }
 
-    /// A request has arrived. Returns it, unless it must wait until the server has answered the one before.
+    /// Accepts an arriving request. Returns `None` if the request must wait until the server responds to the previous request.
     pub(super) fn admit(&mut self, flight: Arc<Flight>) -> Option<Arc<Flight>> {
         let Some(connection) = self.get_mut(flight.connection) else { return Some(flight) };
         if connection.is_serving {
@@ -248,7 +254,8 @@ impl Network {
         Some(flight)
     }
 
-    /// The server has answered a request. Returns those that it takes next: up to the first one that it has to answer.
+    /// Returns the requests that the server reads after sending a response, up to and including the first request that expects a
+    /// response.
     pub(super) fn next_requests(&mut self, number: ConnectionNumber) -> Vec<Arc<Flight>> {
         let mut next = Vec::new();
         while let Some(index) = self.waiting.iter().position(|flight| flight.connection == number) {
@@ -266,12 +273,13 @@ impl Network {
         next
     }
 
-    /// The requests that a server has not read when it closes a connection (`Some`), or when it ends.
+    /// Removes and returns a server's unread requests. `number` selects one connection that the server is closing, and `None`
+    /// selects all connections of a terminated server.
     pub(super) fn take_unread(&mut self, server: ProcessIndex, number: Option<ConnectionNumber>) -> Vec<Arc<Flight>> {
         let is_unread = |flight: &Arc<Flight>| flight.to == server && number.is_none_or(|number| number == flight.connection);
         let (unread, rest) = std::mem::take(&mut self.waiting).into_iter().partition(is_unread);
         self.waiting = rest;
-        // What it was serving there it will not answer any more.
+        // The server will never respond to the requests that it was processing on these connections.
         let is_served = |connection: &&mut Connection| {
             connection.server == server && connection.is_serving && number.is_none_or(|number| number == connection.number)
         };
@@ -284,7 +292,7 @@ impl Network {
         unread
     }
 
-    /// The next [`Flight::sequence`].
+    /// Returns the next [`Flight::sequence`] number.
     pub(super) fn next_launch(&mut self) -> u64 {
         self.launched += 1;
         self.launched
@@ -320,9 +328,9 @@ impl Network {
         number
     }
 
-    /// Forgets a connection if it is closed and nothing is left of it.
+    /// Removes a connection if it is closed and has no remaining work.
     fn prune(&mut self, number: ConnectionNumber) {
-        // The requests that a client has sent before it closed the connection are still carried out, one after the other.
+        // Requests that the client sent before closing the connection are still processed in order.
         let is_over = |connection: &&mut Connection| !connection.is_open && connection.in_flight == 0 && !connection.is_serving;
         let Some(connection) = self.get_mut(number).filter(is_over) else { return };
         connection.is_forgotten = true;

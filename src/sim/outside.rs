@@ -1,10 +1,11 @@
-//! Clients whose far end is outside the world, as programs that are connected over sockets: a host lets their requests in, and takes
-//! out what arrives for them.
+//! Support for external clients, which are real programs connected over sockets.
 //!
-//! Such a client is a process with links like any other, so faults cut, delay and lose its messages. It differs in two ways: it may
-//! have several connections to one server, as programs do, and no machine handles its answers.
+//! The host injects each external client's requests into the simulation and collects the responses. An external client is
+//! represented by a simulated process with ordinary links, so network faults can block, delay and drop its messages. Unlike a
+//! simulated client, an external client can have several connections to one server and has no state machine that handles its
+//! responses.
 //!
-//! Invariant: a connection's requests reach the server in the order in which they were sent, or not at all.
+//! Invariant: the requests on a connection reach the server in the order in which they were sent, or not at all.
 
 use std::sync::Arc;
 
@@ -20,31 +21,31 @@ use crate::protocol::Request;
 use crate::scenario::Scenario;
 use crate::time::{Instant, Trail};
 
-/// What arrived for a client outside: the answer to a request, or that its connection was reset.
+/// A response or connection reset that has arrived for an external client.
 pub type Arrival = (ConnectionNumber, Message);
 
-/// How a machine answers to new connections.
+/// The way in which a server responds to new connection attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reachable {
     Yes,
-    /// Its system runs, and no process has the port.
+    /// The operating system is running, but no process is listening on the port.
     Refuses,
-    /// It has no power.
+    /// The server has no power, so connection attempts get no response.
     Silent,
 }
 
-/// What the world keeps for its host: for clients outside, for services, and for a session that is to be replayed.
+/// The data that the simulator buffers for its host, covering external clients, services and session recording.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outside {
-    /// What has arrived for clients outside.
+    /// The messages that have arrived for external clients.
     arrivals: Vec<Arrival>,
-    /// What the clients of services have answered.
+    /// The replies that simulated clients have produced for their services.
     replies: Vec<(ProcessId, ServiceReply)>,
     pub inputs: InputLog,
 }
 
 impl Outside {
-    /// A client of a service has answered its program.
+    /// Queues a reply from a simulated client to its service.
     pub(super) fn hand_over(&mut self, service: ProcessId, reply: ServiceReply) {
         self.replies.push((service, reply));
     }
@@ -55,7 +56,7 @@ impl Outside {
 }
 
 impl World {
-    /// Opens a connection of a client whose far end is outside.
+    /// Opens a connection from an external client to a server.
     pub fn connect(&mut self, client: ProcessId, server: ProcessId) -> ConnectionNumber {
         self.outside.inputs.note(|| WorldInput::Connect { client, server });
         let (from, to) = (self.index_of(client), self.index_of(server));
@@ -65,7 +66,7 @@ impl World {
         connection
     }
 
-    /// Sends a request on a connection from outside. It is lost if the connection was closed meanwhile.
+    /// Sends a request on an external client's connection. The request is lost if the connection has been closed.
     pub fn send_on(&mut self, connection: ConnectionNumber, correlation: CorrelationId, request: Request) {
         self.outside.inputs.note(|| WorldInput::Send { connection, correlation, request: request.clone() });
         let Some((from, to)) = self.network.get(connection).map(|known| (known.client, known.server)) else { return };
@@ -76,14 +77,14 @@ impl World {
         self.launch(Flight { sent, origin: sent, from, to, connection, purpose: Purpose::Client, body, sequence });
     }
 
-    /// Reports what a client outside does or is told.
+    /// Emits an event that describes an external client's action or result.
     #[track_caller]
     pub fn tell(&mut self, client: ProcessId, fact: ClientFact) {
         self.outside.inputs.note(|| WorldInput::Tell { client, fact: fact.clone().into() });
         self.emit(client, Trail::NONE, fact);
     }
 
-    /// The client outside closes its connection: answers that are still on their way are lost.
+    /// Closes an external client's connection. Any responses still in flight are lost.
     pub fn hang_up(&mut self, connection: ConnectionNumber) {
         self.outside.inputs.note(|| WorldInput::HangUp { connection });
         let Some((from, to)) = self.network.get(connection).map(|known| (known.client, known.server)) else { return };
@@ -95,73 +96,74 @@ impl World {
         }
     }
 
-    /// A client outside makes a call of this API for which the model has not exactly one request. Until [`World::end_call`] its requests
-    /// are parts of that call.
+    /// Starts an external API call that does not map to exactly one simulated request. All requests on the connection belong to
+    /// this call until [`World::end_call`].
     pub fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
         self.outside.inputs.note(|| WorldInput::Call { connection, api: Some(api) });
         self.network.answers.begin_call(connection, api);
     }
 
-    /// The answer to that call is ready. Returns whether a fault may harm it: then the answer to one more request stands for it.
+    /// Marks an external API call as ready to respond. Returns `true` if a response fault may apply, in which case the response to
+    /// one additional request represents the call's response.
     pub fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         self.outside.inputs.note(|| WorldInput::Call { connection, api: None });
         self.network.answers.end_call(connection)
     }
 
-    /// Whether a fault of answers is in force, or an answer is late.
+    /// Returns whether a response fault is active or a delayed response is still pending.
     #[must_use]
     pub fn harms_answers(&self) -> bool {
         self.network.answers.is_active()
     }
 
-    /// Whether an answer waits for its time to leave.
+    /// Returns whether any delayed response is waiting to be sent.
     #[must_use]
     pub fn has_late_answers(&self) -> bool {
         self.network.answers.has_late()
     }
 
-    /// Whether the client's end of a connection from outside is open. A crash of the client closes it.
+    /// Returns whether an external client's end of a connection is open. Crashing the client closes the connection.
     #[must_use]
     pub fn is_connected(&self, connection: ConnectionNumber) -> bool {
         self.network.get(connection).is_some_and(|known| known.is_open)
     }
 
-    /// Takes what has arrived for clients outside, in order.
+    /// Removes and returns the messages that have arrived for external clients, in order.
     pub fn take_arrivals(&mut self) -> Vec<Arrival> {
         std::mem::take(&mut self.outside.arrivals)
     }
 
-    /// Whether something has arrived for a client outside.
+    /// Returns whether any message has arrived for an external client.
     #[must_use]
     pub fn has_arrivals(&self) -> bool {
         !self.outside.arrivals.is_empty()
     }
 
-    /// What `RunStarted` says about a run of this scenario.
+    /// Returns the contents of the `RunStarted` event for a run of this scenario.
     #[must_use]
     pub fn run_facts(&self, scenario: &Scenario, seed: u64) -> RunFacts {
         self.setup.run_facts(scenario, seed, &scenario.pins)
     }
 
-    /// The time of the next entry of the queue.
+    /// Returns the time of the next entry in the event queue.
     #[must_use]
     pub fn next_time(&self) -> Option<Instant> {
         self.queue.next_time()
     }
 
-    /// How the machine of a broker answers to new connections.
+    /// Returns how a broker currently responds to new connection attempts.
     #[must_use]
     pub fn reach(&self, server: ProcessId) -> Reachable {
         let slot = &self.slots[self.index_of(server)];
         match (slot.is_up, slot.last_crash) {
-            // Kafka's broker opens its port when it is unfenced for the first time.
+            // A Kafka broker starts listening only after it is unfenced for the first time.
             (true, _) if slot.is_unfenced => Reachable::Yes,
             (true, _) | (false, CrashKind::Process) => Reachable::Refuses,
             (false, CrashKind::Power | CrashKind::DiskReplaced) => Reachable::Silent,
         }
     }
 
-    /// Hands a message over to the host instead of a machine.
+    /// Delivers a message to the host instead of to a state machine.
     pub(super) fn leave(&mut self, flight: Arc<Flight>) {
         let connection = flight.connection;
         if let Some((Input::Message(message), _)) = self.receive(flight) {

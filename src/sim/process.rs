@@ -1,7 +1,7 @@
-//! The processes of a world: the closed list of machines, and the slot of each process.
+//! The kinds of simulated processes, and the per-process state that the simulator stores in a *slot*.
 //!
-//! Invariant: the slot stays when its process ends. Disk and clock survive, and every start makes a new machine. A machine is
-//! behind `Arc` and is copied only when a clone of the world goes its own way.
+//! Invariant: a slot outlives its process. The disk and clock survive a restart, but every start creates a new state machine. Each
+//! state machine is stored in an `Arc` and is copied only when a clone of the simulation modifies it.
 
 use std::collections::VecDeque;
 use std::ops::{Index, IndexMut};
@@ -21,13 +21,13 @@ use crate::node::{Node, NodeSetup};
 use crate::scenario::Functions;
 use crate::time::Instant;
 
-/// The index of a process in the world: brokers first, then controllers, then clients.
+/// The index of a process in the simulation. Brokers come first, followed by controllers and then clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ProcessIndex(u16);
 
 impl ProcessIndex {
     pub(super) fn new(index: usize) -> Self {
-        Self(u16::try_from(index).expect("the scenario reader refuses more than 65,535 processes"))
+        Self(u16::try_from(index).expect("the scenario parser rejects more than 65,535 processes"))
     }
 
     pub(super) fn as_usize(self) -> usize {
@@ -39,16 +39,16 @@ impl ProcessIndex {
     }
 }
 
-/// Every kind of machine.
-#[allow(clippy::large_enum_variant, reason = "there are few, and most turns are those of nodes")]
+/// The state machine of a simulated process.
+#[allow(clippy::large_enum_variant, reason = "there are few processes, and most turns belong to the large `Node` variant")]
 #[derive(Clone, Debug)]
 pub enum Process {
-    /// A broker, a controller, or both.
+    /// A broker, a controller or a combined broker and controller.
     Node(Node),
     Producer(Producer),
     Consumer(Consumer),
     Admin(Admin),
-    /// The clients of a program of the user's.
+    /// The Kafka clients that belong to a user's program.
     Service(Service),
 }
 
@@ -81,7 +81,7 @@ impl Machine for Process {
     }
 }
 
-/// The settings from which every start of a process makes its machine.
+/// The configuration from which a process's state machine is built at every start.
 #[derive(Clone, Debug)]
 pub(super) enum ProcessSetup {
     Node(Arc<NodeSetup>),
@@ -103,93 +103,94 @@ impl ProcessSetup {
     }
 }
 
-/// One incarnation of a process. What is meant for one incarnation must not reach the next.
+/// One incarnation of a process. An action meant for one incarnation must not affect the next incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Instance {
     pub index: ProcessIndex,
     pub incarnation: Incarnation,
 }
 
-/// The state of one process that the world keeps.
+/// The state that the simulator keeps for one process.
 #[derive(Clone, Debug)]
 pub(super) struct Slot {
     pub id: ProcessId,
-    /// The machine, while the process is up and the world keeps it (the host `nodes` keeps machines in its tasks).
+    /// The state machine, if the process is running and the simulator owns it. The `nodes` host keeps state machines in its own
+    /// tasks instead.
     pub process: Option<Arc<Process>>,
     pub disk: Arc<SimDisk>,
     pub clock: Clock,
-    /// The current or last incarnation; 0 before the first start.
+    /// The current or most recent incarnation, or 0 before the first start.
     pub incarnation: Incarnation,
     pub is_up: bool,
-    /// What the last crash took with it. The next start applies it to the disk.
+    /// The severity of the last crash. The resulting data loss is applied to the disk at the next start.
     pub last_crash: CrashKind,
-    /// How many faults pause the process.
+    /// The number of faults that are currently pausing the process.
     pub pauses: u32,
-    /// The last turn is not over yet.
+    /// Whether the process is still finishing its last turn.
     pub is_busy: bool,
-    /// The effects of the last turn; they are applied when it is over.
+    /// The effects of the last turn, which are applied when that turn ends.
     pub pending_effects: Vec<Effect>,
-    /// Inputs that wait until the process is free.
+    /// The inputs that are queued until the process is free.
     pub inbox: VecDeque<PendingInput>,
-    /// The machine's next deadline, on its own clock.
+    /// The state machine's next deadline, according to its local clock.
     pub deadline: Option<Instant>,
-    /// While a stalled disk keeps the process busy: when it sends its next heartbeat, on its own clock.
+    /// The local time of the next heartbeat. This field is set only while the process is blocked on a stalled disk.
     pub heartbeat: Option<Instant>,
-    /// The inbox holds a [`PendingInput::Deadline`].
+    /// Whether the inbox contains a [`PendingInput::Deadline`].
     pub is_deadline_queued: bool,
-    /// A crash that happens within the next turn.
+    /// A crash that will happen partway through the next turn.
     pub pending_crash: Option<PendingCrash>,
-    /// The fault that changed the clocks last, while it lasts.
+    /// The active fault that most recently changed the clocks.
     pub clock_fault: Option<FaultIndex>,
     /// The faults that have requested a controlled shutdown.
     pub shutdown_faults: Vec<FaultIndex>,
-    /// A random fault has struck the disk: the next crash takes at least this.
+    /// The minimum severity of the next crash, set after a random fault has affected a disk call.
     pub suspected_loss: Option<CrashKind>,
-    /// The random fault that the disk is under.
+    /// The random fault that is currently active on the disk.
     pub disk_fault: Option<RandomDiskFault>,
-    /// The process restarted without all of its data and has not registered since.
+    /// Whether the process restarted with data loss and has not yet registered with the controller.
     pub has_lost_data: bool,
-    /// The incarnation that found this disk empty. It is the directory id of a voter.
+    /// The incarnation that formatted this disk. A voter uses this number as its directory ID.
     pub formatted_by: Incarnation,
-    /// The broker was unfenced in this incarnation.
+    /// Whether the broker has been unfenced during this incarnation.
     pub is_unfenced: bool,
-    /// The controller has led or followed the metadata quorum in this incarnation.
+    /// Whether the controller has been a leader or follower in the metadata quorum during this incarnation.
     pub is_in_quorum: bool,
 }
 
-/// A random fault of a disk.
+/// An active random disk fault.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RandomDiskFault {
     pub fault: FaultIndex,
-    /// What the next crash takes at least.
+    /// The minimum severity of the next crash.
     pub worst_loss: CrashKind,
 }
 
 impl RandomDiskFault {
-    /// Whether written data may be lost or wrong.
+    /// Returns whether this fault can lose or corrupt written data.
     pub(super) fn may_lose(self) -> bool {
         self.worst_loss != CrashKind::Process
     }
 }
 
-/// A crash in the middle of the next turn.
+/// A crash that is scheduled to happen partway through the next turn.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PendingCrash {
     pub fault: FaultIndex,
     pub kind: CrashKind,
-    /// The last effect of that turn which still happens, counted from 1.
+    /// The number of effects that the turn completes before the crash.
     pub last_effect: u32,
 }
 
-/// An input that a process has not taken yet.
+/// An input that a process has not yet handled.
 #[derive(Clone, Debug)]
 pub(super) enum PendingInput {
-    /// The first of an incarnation; with the step of its `ProcessStarted`.
+    /// The first input of an incarnation, with the step number of its `ProcessStarted` event.
     Started(Step),
     Message(Arc<Flight>),
     Deadline,
     Command(Command),
-    /// A controlled shutdown; with the step of its `ShutdownRequested`.
+    /// A controlled shutdown request, with the step number of its `ShutdownRequested` event.
     ShutDown(Step),
 }
 
@@ -222,7 +223,7 @@ impl Slot {
         }
     }
 
-    /// Begins the next incarnation, which is busy until it has its first input.
+    /// Starts the next incarnation. The process counts as busy until it receives its first input.
     pub(super) fn start(&mut self, process: Option<Arc<Process>>, now: Instant) {
         self.process = process;
         self.incarnation = self.incarnation.next();
@@ -231,22 +232,22 @@ impl Slot {
         self.is_busy = true;
         self.is_unfenced = false;
         self.is_in_quorum = false;
-        // A server that finds an empty disk formats it, and derives the directory id from its incarnation (`raft/state`).
+        // A server formats an empty disk and derives the directory ID from its incarnation (see `raft/state`).
         if self.disk.bytes() == 0 {
             self.formatted_by = self.incarnation;
         }
     }
 
-    /// Ends the incarnation. Returns the effects that were not applied and the inputs that were not taken.
+    /// Ends the current incarnation and returns its unapplied effects and unhandled inputs.
     pub(super) fn end(&mut self, crash: CrashKind) -> (Vec<Effect>, VecDeque<PendingInput>) {
-        // A disk that a random fault has struck may lose more than this crash alone would take.
+        // A disk affected by a random fault can lose more data than this crash alone would destroy.
         let suspected = self.suspected_loss.take().unwrap_or(crash);
         let faulted = self.disk_fault.map_or(crash, |fault| fault.worst_loss);
         self.last_crash = worse(worse(crash, suspected), faulted);
         self.process = None;
         self.is_up = false;
         self.is_busy = false;
-        // The end of a process ends its pauses: the next incarnation is another process, which was not stopped.
+        // A pause does not survive termination, because the next incarnation is a new process that was never paused.
         self.pauses = 0;
         self.deadline = None;
         self.heartbeat = None;
@@ -255,18 +256,18 @@ impl Slot {
         (std::mem::take(&mut self.pending_effects), std::mem::take(&mut self.inbox))
     }
 
-    /// Whether the process can handle heartbeats although a stalled disk keeps it busy.
+    /// Returns whether the process can handle heartbeats while it is blocked on a stalled disk.
     pub(super) fn can_heartbeat(&self) -> bool {
         self.heartbeat.is_some() && self.pauses == 0 && self.pending_crash.is_none()
     }
 
-    /// Whether the process can take an input now.
+    /// Returns whether the process can handle an input now.
     pub(super) fn is_free(&self) -> bool {
         !self.is_busy && self.pauses == 0
     }
 }
 
-/// The crash that takes more.
+/// Returns the kind of crash that loses more data.
 pub(super) fn worse(one: CrashKind, other: CrashKind) -> CrashKind {
     match (one, other) {
         (CrashKind::DiskReplaced, _) | (_, CrashKind::DiskReplaced) => CrashKind::DiskReplaced,
@@ -275,7 +276,7 @@ pub(super) fn worse(one: CrashKind, other: CrashKind) -> CrashKind {
     }
 }
 
-/// The slots of all processes. A [`ProcessIndex`] finds one.
+/// The slots of all processes, indexed by [`ProcessIndex`].
 #[derive(Clone, Debug)]
 pub(super) struct Slots(pub Vec<Slot>);
 
@@ -288,7 +289,7 @@ impl Slots {
         Instance { index, incarnation: self[index].incarnation }
     }
 
-    /// Whether an incarnation is still the newest of its process; it may have ended.
+    /// Returns whether `instance` is the latest incarnation of its process, even if that incarnation has terminated.
     pub(super) fn is_current(&self, instance: Instance) -> bool {
         self[instance.index].incarnation == instance.incarnation
     }

@@ -1,11 +1,14 @@
-//! The queue of a world: faults, messages in flight, and timers, of which every process has one of each kind.
+//! The simulator's event queue, which holds faults, in-flight messages and timers.
 //!
-//! Entries are ordered by (time, class, tie, process, source, sequence). The classes are fault, timer, message: a fault at time t
-//! comes before all else at t, even when it was added at t. `tie` is a choice, drawn only when two entries of one class are due at
-//! one instant; with `luck = "none"` all ties are equal, and process, source and sequence decide. Faults draw no tie: they keep the
-//! order of the file. Messages in one direction of a connection need none: each arrives later than the one before.
+//! Every process has one timer of each kind. Entries are ordered by (time, class, tie, process, source, sequence). At the same
+//! instant, faults run first, then timers and then messages, even if a fault was added at that very instant.
 //!
-//! Invariant: the order of two entries depends on their keys alone, not on when they were added.
+//! `tie` is a random tiebreaker that is chosen only when two entries of the same class are due at the same instant. With
+//! `randomness = "none"`, all tiebreakers are equal, so the process, source and sequence determine the order. Faults have no
+//! tiebreaker and run in file order. Messages in the same direction on one connection need no tiebreaker, because each message
+//! arrives strictly later than the previous message.
+//!
+//! Invariant: the order of two entries depends only on their keys, not on when they were added.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -22,17 +25,17 @@ use crate::time::Instant;
 /// The timers of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Timer {
-    /// The turn is over: its messages leave, and the process takes its next input.
+    /// Fires when a turn ends, at which point the process sends its messages and handles its next input.
     TurnEnd,
-    /// The machine's next deadline.
+    /// Fires at the state machine's next deadline.
     Deadline,
-    /// The next step of the process's script.
+    /// Fires at the next step of the process's script.
     Script,
 }
 
 const TIMERS: [Timer; 3] = [Timer::TurnEnd, Timer::Deadline, Timer::Script];
 
-/// The entry that is due.
+/// A queue entry that is due.
 #[derive(Clone, Debug)]
 pub(super) enum Due {
     Fault(FaultTask),
@@ -46,19 +49,19 @@ pub(super) struct EventQueue {
     faults: BinaryHeap<Reverse<QueueEntry<FaultTask>>>,
     messages: BinaryHeap<Reverse<QueueEntry<Arc<Flight>>>>,
     timers: TimerTree,
-    /// The tie that each timer has drawn, or [`UNDRAWN`].
+    /// The tiebreaker of each timer, or [`UNDRAWN`] if none has been chosen.
     ties: Vec<u64>,
-    /// The timers of the last instant at which several were due.
+    /// The timers for the most recent instant at which several timers were due.
     tied: TiedTimers,
 }
 
-/// The timers of one instant in the order of their ties. Thousands of clients may have the same deadline, so they are not searched
-/// anew for each.
+/// The timers that are due at one instant, sorted by tiebreaker. Thousands of clients can share a deadline, so this cache avoids
+/// repeating the search for each timer.
 #[derive(Clone, Debug, Default)]
 struct TiedTimers {
     at: Instant,
     drawn: SortedSet<(u64, usize)>,
-    /// Those that were set to this instant since the last draw.
+    /// The timers that were set to this instant after tiebreakers were last chosen.
     undrawn: Vec<usize>,
 }
 
@@ -74,9 +77,9 @@ impl TiedTimers {
     }
 }
 
-/// No tie was drawn yet. Sorts before every drawn one.
+/// Marks an entry that has no tiebreaker yet. This value sorts before every real tiebreaker.
 const UNDRAWN: u64 = 0;
-/// The tie of every entry with `luck = "none"`.
+/// The smallest tiebreaker, which every entry gets with `randomness = "none"`.
 const LEAST_TIE: u64 = 1;
 
 #[derive(Clone, Debug)]
@@ -115,11 +118,11 @@ impl<T> Ord for QueueEntry<T> {
     }
 }
 
-/// The time of a timer that is not set.
+/// The expiry time of a timer that is not set.
 const NEVER: Instant = Instant(u64::MAX);
 
-/// The times of all timers in a binary tree: the root is node 1, the children of node n are 2n and 2n + 1, the timers are the
-/// leaves, and each inner node has the earliest time below it. Setting a timer takes logarithmic time.
+/// A binary tree of timer expiry times in which setting a timer takes logarithmic time. The timers are the leaves, and each inner
+/// node stores the earliest time in its subtree. The root is node 1, and the children of node n are nodes 2n and 2n + 1.
 #[derive(Clone, Debug)]
 struct TimerTree {
     least: Vec<Instant>,
@@ -142,7 +145,7 @@ impl TimerTree {
         self.at(self.width() + index)
     }
 
-    /// The earliest time of all.
+    /// Returns the earliest expiry time of any timer.
     fn first(&self) -> Instant {
         self.at(1)
     }
@@ -152,25 +155,25 @@ impl TimerTree {
         let mut number = self.width() + index;
         let Some(entry) = self.least.get_mut(number) else { return NEVER };
         let before = std::mem::replace(entry, at);
-        // The least time on the way up stays in a register, and is compared with the sibling's alone.
+        // Carry the running minimum up the tree in a register, so that each level needs to read only the sibling.
         let mut least = at;
         while number > 1 {
             least = least.min(self.at(number ^ 1));
             number /= 2;
             match self.least.get_mut(number) {
                 Some(entry) if *entry != least => *entry = least,
-                // The least of this subtree has not changed, so those above it have not either.
+                // The minimum of this subtree is unchanged, so its ancestors need no update.
                 _ => break,
             }
         }
         before
     }
 
-    /// The timer that is due first, and whether others are due at the same time.
+    /// Returns the earliest timer and whether any other timer is due at the same time.
     fn first_timer(&self) -> (usize, bool) {
         let (pairs, _) = self.least.as_chunks::<2>();
         let (mut number, mut is_shared) = (1, false);
-        // The children of node n are pair n, and leaves have none. One of the two has the earliest time.
+        // Pair n holds the children of node n, and leaves have no pair. Descend into the child with the earlier time.
         while let Some([left, right]) = pairs.get(number) {
             is_shared |= left == right;
             number = 2 * number + usize::from(right < left);
@@ -178,7 +181,7 @@ impl TimerTree {
         (number - self.width(), is_shared)
     }
 
-    /// All timers that are due at the earliest time, in order.
+    /// Returns all timers that are due at the earliest time, in index order.
     fn first_timers(&self) -> Vec<usize> {
         let (first, mut open, mut timers) = (self.first(), vec![1], Vec::new());
         while let Some(number) = open.pop() {
@@ -186,7 +189,7 @@ impl TimerTree {
                 continue;
             }
             if number < self.width() {
-                // The last one is taken first, so the left subtree comes before the right one.
+                // Push the left child last, so that the left subtree is visited first.
                 open.extend([2 * number + 1, 2 * number]);
             } else {
                 timers.push(number - self.width());
@@ -203,10 +206,10 @@ impl EventQueue {
         Self { names, faults: BinaryHeap::new(), messages: BinaryHeap::new(), timers, ties, tied: TiedTimers::default() }
     }
 
-    /// Adds processes behind those that are there.
+    /// Adds timers for new processes after the existing processes.
     pub(super) fn grow(&mut self, names: Arc<[ProcessId]>) {
         let count = names.len() * TIMERS.len();
-        // A wider tree has its leaves elsewhere. The indexes of the timers stay, so `ties` and `tied` remain valid.
+        // Growing the tree moves its leaves, but the timer indexes do not change, so `ties` and `tied` remain valid.
         let before = std::mem::replace(&mut self.timers, TimerTree::new(count));
         for index in 0..self.ties.len() {
             self.timers.set(index, before.time(index));
@@ -215,18 +218,18 @@ impl EventQueue {
         self.names = names;
     }
 
-    /// `order` is the order among the tasks of one instant.
+    /// Schedules a fault task. `order` sorts tasks that are due at the same instant.
     pub(super) fn push_fault(&mut self, at: Instant, order: u64, task: FaultTask) {
         self.faults.push(Reverse(QueueEntry { at, tie: UNDRAWN, process: 0, source: 0, sequence: order, what: task }));
     }
 
-    /// `at` is the time of arrival.
+    /// Schedules a message to arrive at time `at`.
     pub(super) fn push_message(&mut self, at: Instant, flight: Arc<Flight>) {
         let (process, source, sequence) = (flight.to.number(), flight.from.number(), flight.sequence);
         self.messages.push(Reverse(QueueEntry { at, tie: UNDRAWN, process, source, sequence, what: flight }));
     }
 
-    /// Sets or moves a timer.
+    /// Sets or reschedules a timer.
     pub(super) fn set(&mut self, process: ProcessIndex, timer: Timer, at: Instant) {
         self.set_timer(Self::timer_index(process, timer), at);
     }
@@ -236,7 +239,7 @@ impl EventQueue {
         let Some(tie) = self.ties.get_mut(index) else { return };
         let tie = std::mem::replace(tie, UNDRAWN);
         let before = self.timers.set(index, at);
-        // `draw_timer` searches only `tied`, so that must have all timers of its instant and no other.
+        // `draw_timer` searches only `tied`, so `tied` must contain exactly the timers that are due at its instant.
         if (before == self.tied.at || at == self.tied.at) && self.tied.count() > 0 {
             if before == self.tied.at {
                 self.tied.remove(index, tie);
@@ -255,19 +258,19 @@ impl EventQueue {
         self.timers.time(Self::timer_index(process, timer)) != NEVER
     }
 
-    /// The messages in flight with their times of arrival, in no particular order.
+    /// Returns the in-flight messages and their arrival times, in no particular order.
     pub(super) fn in_flight(&self) -> impl Iterator<Item = (Instant, &Flight)> {
         self.messages.iter().map(|Reverse(entry)| (entry.at, &*entry.what))
     }
 
-    /// The time of the next entry.
+    /// Returns the time of the next entry.
     pub(super) fn next_time(&self) -> Option<Instant> {
         let fault_at = self.faults.peek().map_or(NEVER, |Reverse(entry)| entry.at);
         let message_at = self.messages.peek().map_or(NEVER, |Reverse(entry)| entry.at);
         Some(self.timers.first().min(fault_at).min(message_at)).filter(|at| *at != NEVER)
     }
 
-    /// Removes the next entry, unless it is due later than `end`.
+    /// Removes and returns the next entry, unless that entry is due after `end`.
     pub(super) fn pop(&mut self, end: Instant, choices: &mut Choices) -> Option<(Instant, Due)> {
         let timer_at = self.timers.first();
         let fault_at = self.faults.peek().map_or(NEVER, |Reverse(entry)| entry.at);
@@ -276,8 +279,8 @@ impl EventQueue {
         if at > end || at == NEVER {
             return None;
         }
-        // A fault strikes before the turns of its instant, whether the scenario has it or it was injected later: so both give the
-        // same run.
+        // A fault always fires before the turns at the same instant, so a scripted fault and an interactively injected fault
+        // produce the same run.
         if fault_at == at {
             return self.faults.pop().map(|Reverse(entry)| (at, Due::Fault(entry.what)));
         }
@@ -299,7 +302,8 @@ impl EventQueue {
         Due::Timer(ProcessIndex::new(index / TIMERS.len()), timer)
     }
 
-    /// The first of several timers of one instant. Each draws its tie when it is first due together with another.
+    /// Picks the first of several timers that are due at the same instant. A timer gets its tiebreaker the first time it ties with
+    /// another timer.
     fn draw_timer(&mut self, choices: &mut Choices) -> usize {
         let at = self.timers.first();
         if self.tied.at != at || self.tied.count() == 0 {
@@ -307,7 +311,7 @@ impl EventQueue {
         }
         if self.tied.count() > 1 {
             let mut undrawn = std::mem::take(&mut self.tied.undrawn);
-            // The draws must not depend on the order in which the timers were set.
+            // The random choices must not depend on the order in which the timers were set.
             undrawn.sort_unstable();
             for index in undrawn {
                 let process = self.names.get(index / TIMERS.len()).copied().unwrap_or(ProcessId::World);
@@ -325,11 +329,12 @@ impl EventQueue {
     fn pop_message(&mut self, at: Instant, choices: &mut Choices) -> Option<Arc<Flight>> {
         let Reverse(first) = self.messages.pop()?;
         let is_alone = self.messages.peek().is_none_or(|Reverse(second)| second.at != at);
-        // Entries without a tie sort first. So when the first has one, all others of this instant have theirs.
+        // Entries without a tiebreaker sort first. If the first entry has a tiebreaker, then so do all other entries at this
+        // instant.
         if is_alone || first.tie != UNDRAWN {
             return Some(first.what);
         }
-        // The heap returns them in the order of their keys, so the draws do not depend on how it stores them.
+        // The heap returns entries in key order, so the random choices do not depend on the heap's internal layout.
         let mut undrawn = vec![first];
         while self.messages.peek().is_some_and(|Reverse(next)| next.at == at && next.tie == UNDRAWN) {
             undrawn.extend(self.messages.pop().map(|Reverse(next)| next));

@@ -1,19 +1,21 @@
-//! What TCP does when a link loses a message: it keeps it, and sends it again until it arrives.
+//! TCP retransmission of messages that a link has lost.
 //!
-//! The messages of a direction arrive in order, so all that is sent behind a lost one waits with it. The lost message is sent again
-//! after a round trip and 0.2 s, and then whenever the time since its first sending has doubled. What waits behind it follows one
-//! round trip later. So a cut holds up a connection for up to twice its length, and a single loss for 0.2 s; less if a later message
-//! arrives meanwhile, which shows the sender what is missing.
+//! TCP delivers the messages in each direction in order, so a lost message blocks every message sent after it. The sender first
+//! retransmits after one round trip plus 0.2 s, and then retransmits whenever the time since the original send has doubled. The
+//! blocked messages follow one round trip after a successful retransmission. A network partition can therefore stall a connection
+//! for up to twice the partition's duration. A single lost message stalls a connection for about 0.2 s, or less if a later message
+//! arrives and reveals the gap to the sender.
 //!
-//! Acknowledgements travel in the other direction. If only that one is cut, messages arrive until the first of them should have been
-//! acknowledged; then the sender stops, as if they were lost.
+//! TCP acknowledgments travel in the opposite direction. If only that direction is blocked, messages keep arriving until the first
+//! acknowledgment is overdue. The sender then stops, just as if the messages had been lost.
 //!
-//! A closed connection goes on: what its client has sent before is sent again for up to a minute, and the server carries it out. Its
-//! answers are lost.
+//! Retransmission continues for up to a minute after the client closes a connection. The server processes any requests that arrive
+//! during that time, but the responses are lost.
 //!
-//! The times were measured with Linux 6.18.
+//! The timings were measured on Linux 6.18.
 //!
-//! Invariant: a message that waits here is in flight: it is later delivered or dropped, and that is an event.
+//! Invariant: a message that is waiting for retransmission counts as in flight. The message is eventually delivered or dropped, and
+//! an event records the outcome.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -27,18 +29,20 @@ use crate::event::{CloseReason, ConnectionNumber, CrashKind, DropReason, FaultIn
 use crate::ids::Step;
 use crate::time::{Duration, Instant, Trail};
 
-/// The time before the first retransmission, besides a round trip (`TCP_RTO_MIN`).
+/// The delay before the first retransmission, in addition to one round trip (`TCP_RTO_MIN`).
 const RETRANSMISSION_TIMEOUT: Duration = Duration::from_millis(200);
-/// The longest time between two retransmissions (`TCP_RTO_MAX`).
+/// The maximum interval between retransmissions (`TCP_RTO_MAX`).
 const INTERVAL_MAX: Duration = Duration::from_secs(120);
-/// After so many retransmissions the system gives up a connection (`tcp_retries2`), about 15 minutes after the first loss.
+/// The number of retransmissions before the operating system abandons a connection (`tcp_retries2`). The limit is reached about 15
+/// minutes after the first loss.
 const ATTEMPTS_MAX: u32 = 15;
-/// The same for a connection that its client has closed (`tcp_orphan_retries`), about a minute after the first loss.
+/// The retransmission limit for a connection that the client has closed (`tcp_orphan_retries`). The limit is reached about a minute
+/// after the first loss.
 const CLOSED_ATTEMPTS_MAX: u32 = 8;
-/// Added to the subject of a message for choices about its retransmissions.
+/// The offset added to a message's subject ID for random choices about its retransmissions.
 const AGAIN: u64 = 1 << 34;
 
-/// A direction of a connection: that of the requests, or that of the responses and resets.
+/// The direction of traffic on a connection. Connection resets travel in the same direction as responses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Way {
     Requests,
@@ -51,43 +55,44 @@ impl Way {
     }
 }
 
-/// A direction of a connection in which a message was lost.
+/// The retransmission state of one direction of a connection after a message was lost.
 #[derive(Clone, Debug)]
 pub(super) struct Recovery {
-    /// Only acknowledgements were lost so far: the oldest message has arrived.
+    /// Whether the oldest message has arrived and only its acknowledgment was lost.
     is_only_unacknowledged: bool,
-    /// When the oldest message was sent for the first time.
+    /// The time at which the oldest message was first sent.
     since: Instant,
-    /// From then to the first retransmission.
+    /// The delay between the original send and the first retransmission.
     timeout: Duration,
-    /// How many retransmissions were in vain.
+    /// The number of failed retransmissions.
     attempts: u32,
-    /// When the next one is due. An entry of the queue with another time is void.
+    /// The time of the next retransmission. Queue entries with any other time are stale.
     due: Instant,
-    /// What arrives until then was sent before the loss, so it does not wait.
+    /// Messages that arrive by this time were sent before the loss, so they are not blocked.
     passes_until: Instant,
     why: DropReason,
     fault: Option<FaultIndex>,
-    /// What waits, in the order of its sending.
+    /// The blocked messages, in send order.
     held: VecDeque<Arc<Flight>>,
 }
 
 impl Recovery {
-    /// Whether what is sent now has to wait.
+    /// Returns whether newly sent messages must wait for the retransmission.
     fn is_holding(&self) -> bool {
         !self.is_only_unacknowledged || self.attempts > 0
     }
 
-    /// Queues a message behind the lost one, as TCP delivers in order (head-of-line blocking).
+    /// Queues a message behind the lost message, because TCP delivers in order (head-of-line blocking).
     fn hold(&mut self, flight: Arc<Flight>) {
-        // What was in flight when the loss happened comes here later than what was sent after it.
+        // Insert by sequence number, because messages that were already in flight at the time of the loss are added after newer
+        // messages.
         let index = self.held.partition_point(|other| other.sequence < flight.sequence);
         self.held.insert(index, flight);
     }
 
-    /// A retransmission was in vain. Sets the time of the next.
+    /// Schedules the next retransmission after a failed attempt.
     fn back_off(&mut self, now: Instant) {
-        // A fast retransmission comes before the first one that the clock asks for, and does not count as one.
+        // A fast retransmission happens before the first timeout and does not count as an attempt.
         if now >= self.since.plus(self.timeout) {
             self.attempts += 1;
         }
@@ -97,20 +102,22 @@ impl Recovery {
 }
 
 impl World {
-    /// Whether a message that is sent now waits behind a lost one.
+    /// Returns whether a message sent now must wait behind a lost message.
     pub(super) fn is_held_up(&self, flight: &Flight) -> bool {
         let recoveries = &self.network.recoveries;
         !recoveries.is_empty() && recoveries.get(&flight.stream()).is_some_and(Recovery::is_holding)
     }
 
-    /// Whether a message that arrives now was sent behind a lost one. Its system keeps it until that one arrives.
+    /// Returns whether an arriving message was sent after a lost message. The receiver's operating system buffers such a message
+    /// until the lost message arrives.
     pub(super) fn is_ahead(&self, flight: &Flight) -> bool {
         let recoveries = &self.network.recoveries;
         let is_behind = |recovery: &Recovery| recovery.is_holding() && self.now > recovery.passes_until;
         !recoveries.is_empty() && recoveries.get(&flight.stream()).is_some_and(is_behind)
     }
 
-    /// A message is lost on its link, and waits for its retransmission. `passes_until`: what arrives later was sent behind it.
+    /// Records that a link lost a message, which must now wait for retransmission. Messages that arrive after `passes_until` were
+    /// sent after the lost message.
     pub(super) fn lose(&mut self, flight: Arc<Flight>, why: DropReason, fault: Option<FaultIndex>, passes_until: Instant) {
         self.tell_held(&flight, why, fault);
         let stream = flight.stream();
@@ -124,7 +131,7 @@ impl World {
         }
     }
 
-    /// A message was sent on a link whose other direction is cut, so that it is not acknowledged.
+    /// Records that a message cannot be acknowledged because the reverse direction of its link is blocked.
     pub(super) fn miss_acknowledgement(&mut self, flight: &Flight, fault: FaultIndex) {
         if !self.network.recoveries.contains_key(&flight.stream()) {
             self.begin_recovery(flight, (DropReason::Cut, Some(fault)));
@@ -149,15 +156,16 @@ impl World {
         self.schedule_retransmission(flight.stream(), due);
     }
 
-    /// A message is sent, or arrives, behind a lost one. With `shows_loss` it reaches its receiver, which tells the sender what is
-    /// missing: that is then sent again at once (RACK).
+    /// Queues a message behind a lost message. If `shows_loss` is true, the receiver reports the gap, and the sender retransmits
+    /// the lost message without waiting for a timeout (RACK).
     pub(super) fn wait_behind(&mut self, flight: &Arc<Flight>, shows_loss: bool) {
         let (stream, round_trip) = (flight.stream(), self.round_trip(flight.from, flight.to));
         let now = self.now;
         let Some(recovery) = self.network.recoveries.get_mut(&stream) else { return };
         let fault = recovery.fault;
         let due = now.plus(round_trip);
-        // Later the sender has stopped, and sends nothing but the oldest message.
+        // Fast retransmission works only before the first timeout, because after that the sender sends nothing but the oldest
+        // message.
         let is_hastened = shows_loss && recovery.attempts == 0 && !recovery.is_only_unacknowledged && due < recovery.due;
         if is_hastened {
             recovery.due = due;
@@ -169,7 +177,7 @@ impl World {
         }
     }
 
-    /// Sends the oldest message of a direction again.
+    /// Retransmits the oldest unacknowledged message in one direction of a connection.
     pub(super) fn retransmit(&mut self, number: ConnectionNumber, way: Way) {
         let stream = (number, way);
         let is_due = self.network.recoveries.get(&stream).is_some_and(|recovery| recovery.due == self.now);
@@ -194,7 +202,7 @@ impl World {
             recovery.passes_until = self.schedule(oldest, latency);
             recovery.is_only_unacknowledged = true;
         }
-        // The fault that lost the message may have ended, and another one keeps it back now.
+        // The fault that originally lost the message may have ended, and a different fault may be blocking the message now.
         if let Some(fault) = there.or(back).filter(|fault| recovery.fault != Some(*fault)) {
             recovery.fault = Some(fault);
             self.faults.add_impact(Some(fault), |impact| impact.held += 1);
@@ -205,9 +213,10 @@ impl World {
         self.schedule_retransmission(stream, due);
     }
 
-    /// The oldest message gets through, and all others follow.
+    /// Delivers the oldest message, followed by all messages that were blocked behind it.
     fn release(&mut self, recovery: Recovery) {
-        // They leave when the oldest message is acknowledged. It has arrived already if only that was missing.
+        // The blocked messages are sent once the oldest message is acknowledged. If only the acknowledgment was lost, the oldest
+        // message has already arrived.
         let mut is_first = !recovery.is_only_unacknowledged;
         for flight in recovery.held {
             let wait = if is_first { Duration::ZERO } else { self.round_trip(flight.from, flight.to) };
@@ -217,7 +226,7 @@ impl World {
         }
     }
 
-    /// The system gives up a direction: what waits is lost, and so is the connection.
+    /// Drops all blocked messages and resets the connection after the retransmission limit is reached.
     fn give_up(&mut self, connection: &Connection, recovery: Recovery) {
         let (why, fault) = (recovery.why, recovery.fault);
         self.drop_held(recovery, why, fault);
@@ -226,7 +235,7 @@ impl World {
         }
     }
 
-    /// The client's own system tells it that a connection has ended.
+    /// Notifies a client that its own operating system has terminated a connection.
     pub(super) fn end_connection(&mut self, number: ConnectionNumber, why: CloseReason) {
         let Some(connection) = self.network.get(number).copied() else { return };
         let Connection { client, server, purpose, is_outside, .. } = connection;
@@ -241,7 +250,7 @@ impl World {
         }
     }
 
-    /// Drops what waits in a direction of a connection, if anything does.
+    /// Drops any blocked messages in one direction of a connection.
     pub(super) fn discard_held(&mut self, number: ConnectionNumber, way: Way, why: DropReason) {
         if let Some(recovery) = self.network.recoveries.remove(&(number, way)) {
             self.drop_held(recovery, why, None);
@@ -255,7 +264,8 @@ impl World {
         }
     }
 
-    /// A machine has ended, or one of its processes has. Without power the system forgets what it would have sent again.
+    /// Drops a process's pending retransmissions after a power failure. After an ordinary process crash, the operating system keeps
+    /// retransmitting.
     pub(super) fn discard_held_of(&mut self, process: ProcessIndex, kind: CrashKind) {
         if self.network.recoveries.is_empty() || kind == CrashKind::Process {
             return;
@@ -268,13 +278,13 @@ impl World {
         }
     }
 
-    /// Whether a machine has no power. It answers nothing.
+    /// Returns whether a process's machine has lost power and therefore sends no packets at all.
     pub(super) fn is_silent(&self, index: ProcessIndex) -> bool {
         let slot = &self.slots[index];
         !slot.is_up && slot.last_crash != CrashKind::Process
     }
 
-    /// The usual time from a sending to its acknowledgement.
+    /// Returns the typical round-trip time between two processes.
     pub(super) fn round_trip(&self, from: ProcessIndex, to: ProcessIndex) -> Duration {
         let usual = |from, to| {
             let latency = if let Odds::Range { quiet, .. } = self.setup.latency(from, to) { quiet } else { 0 };
@@ -284,7 +294,8 @@ impl World {
         usual(from, to).plus(usual(to, from))
     }
 
-    /// Whether the oldest message is lost again. Not counted with its first sending, so that the choices for others stay the same.
+    /// Returns whether the retransmission of the oldest message is also lost. The random choice is counted separately from the
+    /// original send, so that the choices for other messages do not change.
     fn loses_again(&mut self, recovery: &Recovery) -> bool {
         let Some(oldest) = recovery.held.front().filter(|_| !recovery.is_only_unacknowledged) else { return false };
         let Some((_, ppm)) = self.network.faults.for_message(oldest.from, oldest.to, oldest.body.kind()).loss else { return false };
@@ -304,7 +315,7 @@ impl World {
         self.schedule_fault(at, FaultTask::Retransmit(number, way));
     }
 
-    /// Records that a message waits. A reset waits without an event, as no machine has sent it.
+    /// Records that a message is blocked. A blocked reset produces no event, because no state machine sent it.
     pub(super) fn tell_held(&mut self, flight: &Flight, why: DropReason, fault: Option<FaultIndex>) {
         if flight.sent.some().is_some() {
             let fact = NetworkFact::MessageHeld { sent: flight.sent, to: self.id(flight.to), why, fault };

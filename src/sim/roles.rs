@@ -1,7 +1,8 @@
-//! The roles of processes: leaders, followers, coordinators, voters, owners of partitions. Faults name them as targets.
+//! Tracks which processes are leaders, followers, coordinators, voters and partition owners, so that faults can target those roles.
 //!
-//! Invariant: partitions and brokers are as committed, since the controller emits facts only about committed metadata. The active
-//! controller is the winner of the newest election; the voters are those of the newest voter set in any log.
+//! Invariant: the partition and broker state reflects the committed metadata, because the controller emits events only for
+//! committed changes. The active controller is the winner of the latest election, and the voters are the latest voter set found in
+//! any log.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -17,10 +18,10 @@ pub(super) struct Roles {
     partitions: SortedMap<TopicPartition, Arc<PartitionFacts>>,
     controller: Option<(LeaderEpoch, ProcessId)>,
     voters: Arc<VoterSetFacts>,
-    /// The newest voter set that is committed. While a change is not, either set may turn out to be the quorum.
+    /// The latest committed voter set. While a voter change is uncommitted, either the old or the new set may end up as the quorum.
     committed_voters: Arc<VoterSetFacts>,
     unfenced: BrokerSet,
-    /// The consumer that was assigned each partition last, by group.
+    /// The consumer that each partition was most recently assigned to, for each consumer group.
     owners: SortedMap<GroupId, SortedMap<TopicPartition, ProcessId>>,
 }
 
@@ -55,13 +56,15 @@ impl Roles {
     }
 
     pub(super) fn elect_controller(&mut self, controller: ProcessId, epoch: LeaderEpoch) {
-        // The last vote of an older election may arrive after a newer election is over. Its winner does not become the controller.
+        // The deciding vote of an old election can arrive after a newer election has finished. The winner of the old election does
+        // not become the controller.
         if self.controller.is_none_or(|(newest, _)| newest <= epoch) {
             self.controller = Some((epoch, controller));
         }
     }
 
-    /// A server has this voter set in its log. The leader's set always counts, since its log is what will be committed.
+    /// Records that a server has this voter set in its log. The leader's set always takes precedence, because the leader's log is
+    /// the log that will be committed.
     pub(super) fn change_voters(&mut self, server: ProcessId, voters: &Arc<VoterSetFacts>) {
         let is_newer = (voters.epoch, voters.offset) > (self.voters.epoch, self.voters.offset);
         if is_newer || self.controller() == Some(server) {
@@ -74,39 +77,40 @@ impl Roles {
         owners.extend(partitions.iter().map(|partition| (*partition, consumer)));
     }
 
-    /// The member of a group that was assigned a partition last.
+    /// Returns the group member that a partition was most recently assigned to.
     pub(super) fn owner(&self, group: &str, topic: &str, partition: PartitionIndex) -> Option<ProcessId> {
         let named = self.partition_named(topic, partition)?;
         let owners = self.owners.iter().find(|(name, _)| name.as_str() == group).map(|(_, owners)| owners);
         owners.and_then(|owners| owners.get(&named)).copied()
     }
 
-    /// The broker that leads a group's partition of the offsets topic.
+    /// Returns a group's coordinator, which is the leader of the group's partition in the offsets topic.
     pub(super) fn coordinator(&self, group: &str) -> Option<BrokerId> {
         let topic = self.topics.get(OFFSETS_TOPIC)?.id;
-        // A group's partition depends on this number, so Kafka advises against changing `offsets.topic.num.partitions`.
+        // A group's partition depends on the partition count, which is why Kafka advises against changing
+        // `offsets.topic.num.partitions`.
         let count = self.partitions.keys().filter(|partition| partition.topic == topic).count();
         self.leader(OFFSETS_TOPIC, offsets_partition(group, u32::try_from(count).ok()?))
     }
 
-    /// All metadata below `end` is committed.
+    /// Marks the latest voter set as committed if its record is below the high watermark `end`.
     pub(super) fn commit_voters(&mut self, end: Offset) {
         if self.voters.offset < end && !Arc::ptr_eq(&self.committed_voters, &self.voters) {
             self.committed_voters = Arc::clone(&self.voters);
         }
     }
 
-    /// Whether the newest voter set is not committed yet.
+    /// Returns whether the latest voter set is still uncommitted.
     pub(super) fn is_voter_change_pending(&self) -> bool {
         !Arc::ptr_eq(&self.committed_voters, &self.voters)
     }
 
-    /// The voter sets that may turn out to be the quorum: the committed one and the newest.
+    /// Returns the committed voter set and the latest voter set, either of which may end up as the quorum.
     pub(super) fn voter_sets(&self) -> [&[VoterKey]; 2] {
         [&self.committed_voters.voters, &self.voters.voters]
     }
 
-    /// The leader of the metadata quorum.
+    /// Returns the leader of the metadata quorum.
     pub(super) fn controller(&self) -> Option<ProcessId> {
         self.controller.map(|(_, controller)| controller)
     }
@@ -119,7 +123,7 @@ impl Roles {
         self.partition(topic, partition)?.leader
     }
 
-    /// The broker with the lowest id in the ISR that is not the leader.
+    /// Returns the in-sync follower with the lowest broker ID.
     pub(super) fn follower(&self, topic: &str, partition: PartitionIndex) -> Option<BrokerId> {
         let facts = self.partition(topic, partition)?;
         facts.isr.iter().find(|broker| Some(*broker) != facts.leader)
@@ -134,7 +138,7 @@ impl Roles {
         self.unfenced.contains(broker)
     }
 
-    /// Whether a broker is in the ISR of each partition of which it has a replica.
+    /// Returns whether a broker is in the ISR of every partition that it replicates.
     pub(super) fn is_in_sync(&self, broker: BrokerId) -> bool {
         self.partitions.values().all(|facts| facts.isr.contains(broker) || !facts.replicas.contains(&broker))
     }
@@ -147,7 +151,7 @@ impl Roles {
         self.topics.values().find(|facts| facts.id == id)
     }
 
-    /// The partition of this name; the metadata log is one too.
+    /// Looks up a partition by topic name and index. The metadata log can also be looked up by name.
     pub(super) fn partition_named(&self, topic: &str, partition: PartitionIndex) -> Option<TopicPartition> {
         if topic == METADATA {
             return Some(TopicPartition::METADATA);

@@ -1,7 +1,7 @@
-//! The script of a process: its start, its commands, and the records that its load generates.
+//! The script of a process, which defines its start time, its commands and its generated workload.
 //!
-//! Generated values are unique: `p1-000123` is the 123rd of p1. The key, the time, whether a record is a tombstone, and its
-//! timestamp are choices.
+//! Every generated value is unique. For example, `p1-000123` is the 123rd value from producer p1. Random choices determine each
+//! record's key, send time and timestamp, and whether the record is a tombstone.
 
 use std::sync::Arc;
 
@@ -13,21 +13,21 @@ use crate::ids::ProcessId;
 use crate::scenario::Load;
 use crate::time::{Duration, Instant, Timestamp};
 
-/// The part of a script that does not change during a run.
+/// The immutable part of a script.
 #[derive(Clone, Debug)]
 pub(super) struct ScriptPlan {
-    /// When the process first starts.
+    /// The time at which the process first starts.
     pub start: Instant,
-    /// The name of the process, with which every generated value begins.
+    /// The process name, which is used as the prefix of every generated value.
     pub name: String,
-    /// In the order of their times.
+    /// The commands, sorted by time.
     pub commands: Vec<(Instant, Command)>,
     pub load: Option<Load>,
-    /// The keys from which the load draws.
+    /// The keys that the workload chooses from.
     pub keys: Vec<Bytes>,
 }
 
-/// A script and the steps that are done.
+/// A script and its progress.
 #[derive(Clone, Debug)]
 pub(super) struct Script {
     plan: Arc<ScriptPlan>,
@@ -44,13 +44,13 @@ pub(super) enum ScriptStep {
 }
 
 impl ScriptPlan {
-    /// A script that only starts the process.
+    /// Creates a script that only starts the process.
     pub(super) fn idle(name: String) -> Self {
         Self { start: Instant::ZERO, name, commands: Vec::new(), load: None, keys: Vec::new() }
     }
 
     pub(super) fn busy(name: String, mut commands: Vec<(Instant, Command)>, load: Option<Load>) -> Self {
-        // The sort is stable, so commands of one instant keep the order of the file.
+        // The sort is stable, so commands scheduled for the same instant stay in file order.
         commands.sort_by_key(|(at, _)| *at);
         let keys = (0..load.map_or(0, |load| load.keys)).map(|key| Bytes::from(format!("k{key}"))).collect();
         Self { start: Instant::ZERO, name, commands, load, keys }
@@ -63,7 +63,8 @@ impl Script {
         Self { plan, is_started: false, next_command: 0, next_load, generated: 0 }
     }
 
-    /// Appends the commands of another script at `from` and later. All own commands are done by then. False when there are none.
+    /// Appends the commands that `other` schedules at or after `from`. All existing commands must have run by that time. Returns
+    /// `false` if there are no new commands.
     pub(super) fn extend_from(&mut self, other: &Self, from: Instant) -> bool {
         let new: Vec<_> = other.plan.commands.iter().filter(|(at, _)| *at >= from).cloned().collect();
         let has_new = !new.is_empty();
@@ -77,7 +78,7 @@ impl Script {
         self.is_started && self.next_command == 0
     }
 
-    /// The time of the next step.
+    /// Returns the time of the script's next step.
     pub(super) fn next_time(&self) -> Option<Instant> {
         if !self.is_started {
             return Some(self.plan.start);
@@ -85,7 +86,7 @@ impl Script {
         [self.command_time(), self.next_load].into_iter().flatten().min()
     }
 
-    /// Takes the step that is due now.
+    /// Advances the script and returns the step that is due now.
     pub(super) fn next(&mut self, now: Instant, process: ProcessId, choices: &mut Choices) -> Option<ScriptStep> {
         if !self.is_started {
             self.is_started = true;
@@ -98,17 +99,17 @@ impl Script {
         }
         let load = self.plan.load.filter(|_| self.next_load.is_some_and(|at| at <= now))?;
         let gap = self.gap(load);
-        // Below 100 µs the rounding of gap / 2 would change the rate by more than 1 %, so the range is made symmetric.
+        // For gaps below 100 µs, rounding `gap / 2` would change the rate by more than 1%, so keep the range symmetric.
         let low = if gap < 100 { gap - gap / 2 } else { gap / 2 };
         let odds = Odds::Range { low, high: gap + gap / 2, quiet: gap };
-        // At least 1 µs, so that time passes between two records.
+        // Wait at least 1 µs, so that time always advances between records.
         let wait = choices.choose(ChoiceKind::WorkloadTime, Subject::of(process), odds).max(1);
         self.next_load = Some(now.plus(Duration(wait))).filter(|at| *at < load.until);
         Some(ScriptStep::Command(Command::Send(self.generate(load, now, process, choices))))
     }
 
-    /// The mean time to the next record in µs. Gaps below 100 µs are computed from the start of the load, so that their rounding
-    /// errors do not add up.
+    /// Returns the mean interval before the next record, in microseconds. Intervals below 100 µs are computed from the start of the
+    /// workload, so that rounding errors do not accumulate.
     fn gap(&self, load: Load) -> u64 {
         let at = |number: u64| {
             let us = u128::from(number) * 1_000_000_000_000 / u128::from(load.rate_ppm.max(1));
@@ -134,7 +135,7 @@ impl Script {
         };
         let width = usize::try_from(load.value_bytes).unwrap_or(usize::MAX);
         let mut value = format!("{}-{:06}", self.plan.name, self.generated).into_bytes();
-        // The unique part is never cut: no two records may have the same value.
+        // Never truncate the unique prefix, because no two records may have the same value.
         value.resize(width.max(value.len()), b'.');
         let value = Bytes::from(value);
         let is_tombstone = load.tombstones > 0 && {
@@ -151,7 +152,7 @@ impl Script {
     }
 }
 
-/// The wall time at a time of the run, shifted by `shift_us`.
+/// Converts a simulated time to a wall clock timestamp, shifted by `shift_us` microseconds.
 fn timestamp_at(now: Instant, shift_us: i64) -> Timestamp {
     let us = i64::try_from(now.0).unwrap_or(i64::MAX).saturating_add(shift_us);
     Timestamp(Timestamp::RUN_START.0.saturating_add(us.div_euclid(1_000)))

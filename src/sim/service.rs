@@ -1,6 +1,8 @@
-//! Services: processes whose program runs outside of the machines, in a host. It calls its clients, and takes out their replies.
+//! Services, which are simulated processes whose application code runs in the host rather than in a state machine.
 //!
-//! Invariant: what a program does before a crash of its process reaches its clients, or nothing of it does from the crash on.
+//! The application code calls the service's simulated Kafka clients and collects their replies.
+//!
+//! Invariant: only the calls that a service makes before a crash can reach its clients. Calls made after the crash have no effect.
 
 use std::sync::Arc;
 
@@ -12,36 +14,36 @@ use crate::ids::{Incarnation, ProcessId};
 use crate::time::{Instant, Timestamp, Trail};
 
 impl World {
-    /// A service calls one of its clients. The call of a process that is down is lost.
+    /// Passes a call from a service to one of its clients. The call is lost if the process is down.
     pub fn call(&mut self, service: ProcessId, call: ServiceCall) {
         let index = self.index_of(service);
         let slot = &mut self.slots[index];
         if slot.is_up {
             slot.inbox.push_back(PendingInput::Command(Command::Service(Box::new(call))));
-            // By way of the queue: faults of this instant come first.
+            // Go through the event queue, so that faults scheduled for this instant fire first.
             self.take_waiting_input(index);
         }
     }
 
-    /// Takes what clients have answered to their services since the last call, in order.
+    /// Removes and returns the replies that clients have produced for their services, in order.
     pub fn take_replies(&mut self) -> Vec<(ProcessId, ServiceReply)> {
         self.outside.take_replies()
     }
 
-    /// The life of a process; `None` while it is down.
+    /// Returns the current incarnation of a process, or `None` if the process is down.
     #[must_use]
     pub fn life(&self, process: ProcessId) -> Option<Incarnation> {
         let slot = &self.slots[self.index_of(process)];
         Some(slot.incarnation).filter(|_| slot.is_up)
     }
 
-    /// Whether a fault keeps the process from running.
+    /// Returns whether a fault has paused the process.
     #[must_use]
     pub fn is_paused(&self, process: ProcessId) -> bool {
         self.slots[self.index_of(process)].pauses > 0
     }
 
-    /// Whether every broker that runs knows these topics.
+    /// Returns whether every running broker has all of the given topics in its metadata.
     #[must_use]
     pub fn has_topics(&self, mut names: impl Iterator<Item = impl AsRef<str>>) -> bool {
         let images: Vec<_> = self
@@ -55,20 +57,20 @@ impl World {
         !images.is_empty() && names.all(|name| images.iter().all(|image| image.topic_by_name(name.as_ref()).is_some()))
     }
 
-    /// What the monotonic and the wall clock of a process show. The first one is 0 when its life begins.
+    /// Returns the monotonic and wall clock readings of a process. The monotonic clock starts at 0 in each incarnation.
     #[must_use]
     pub fn clocks(&self, process: ProcessId) -> (Instant, Timestamp) {
         let clock = &self.slots[self.index_of(process)].clock;
         (clock.mono(self.now), clock.wall(self.now))
     }
 
-    /// When the monotonic clock of a process shows this.
+    /// Returns the simulated time at which a process's monotonic clock reads `mono`.
     #[must_use]
     pub fn time_at(&self, process: ProcessId, mono: Instant) -> Instant {
         self.slots[self.index_of(process)].clock.true_time(mono)
     }
 
-    /// The program of a service has ended, with an error if it has one.
+    /// Terminates a service whose application code has exited, optionally with an error.
     pub fn end_service(&mut self, service: ProcessId, error: Option<String>) {
         let index = self.index_of(service);
         if self.slots[index].is_up {
@@ -76,7 +78,7 @@ impl World {
         }
     }
 
-    /// A service logs a line.
+    /// Emits a service's log line as an event.
     #[track_caller]
     pub fn log(&mut self, service: ProcessId, line: String) {
         self.emit(service, Trail::NONE, ClientFact::ServiceLogged { line: Arc::new(line) });

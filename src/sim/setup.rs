@@ -1,4 +1,4 @@
-//! The part of a world that does not change during a run. It is made from the scenario, and all clones share it.
+//! The immutable configuration of a simulation, which is built from the scenario and shared by all clones.
 
 use std::sync::Arc;
 
@@ -17,27 +17,29 @@ use crate::protocol::CreateTopicsRequest;
 use crate::scenario::{Chaos, ClockSpec, DiskSpec, Functions, Scenario, run_text};
 use crate::time::{Duration, Instant};
 
-/// The version of the format of traces. It changes when old readers would misread new traces.
+/// The trace format version. The version changes whenever an older release would misread a new trace.
 pub const TRACE_FORMAT: u32 = 1;
 
 #[derive(Debug)]
 pub(super) struct Setup {
-    /// Brokers first, then controllers, then clients by number.
+    /// All processes, with brokers first, then controllers, and then clients in ID order.
     processes: Vec<ProcessSpec>,
     brokers: usize,
-    /// The number of controllers that are not brokers as well.
+    /// The number of dedicated controllers, which are not also brokers.
     lone_controllers: usize,
-    /// The servers with the controller role: the first voters, then the standbys.
+    /// The servers with the controller role, with the initial voters before the standby controllers.
     pub controllers: Vec<ProcessId>,
-    /// The number of first voters.
+    /// The number of initial voters.
     voters: usize,
-    /// Each transaction has an epoch of its own (transaction.version 2), so a late request cannot end the next one.
+    /// Whether each transaction has its own producer epoch (transaction.version 2), which prevents a late request from ending the
+    /// next transaction.
     pub has_transaction_epochs: bool,
-    /// Voters are identified by their directory ids as well (KIP-853).
+    /// Whether voters are identified by directory ID as well as node ID (KIP-853).
     pub is_voter_uuid_on: bool,
     pub topic_defaults: TopicConfig,
     pub end: Instant,
-    /// With regions: until when the topics of the scenario wait for all brokers. One may never come.
+    /// In a multi-region scenario, the time until which topic creation waits for all brokers. The wait is limited because a broker
+    /// may never come up.
     pub topics_wait_until: Instant,
     latency: LatencyTable,
     distances: Option<DistanceTable>,
@@ -45,20 +47,20 @@ pub(super) struct Setup {
     pub chaos: Option<Chaos>,
     pub spares_single_copies: bool,
     functions: Functions,
-    /// What the metadata log begins with.
+    /// The records that bootstrap the metadata log.
     first_records: Arc<Vec<MetadataRecord>>,
-    /// The admin client has the defaults of the profile.
+    /// The admin client's connection setup timeouts, which are the profile's defaults.
     admin_setup_timeouts: (Duration, Duration),
 }
 
-/// The latency of messages by the racks of sender and receiver.
+/// The message latency for each pair of sender and receiver racks.
 #[derive(Debug)]
 struct LatencyTable {
     default: Odds,
-    /// For each process, the number of its rack.
+    /// The index of each process's rack.
     racks: Vec<Option<usize>>,
     rack_count: usize,
-    /// The latencies between all pairs of racks, row by row.
+    /// The latency for every pair of racks, in row-major order.
     between: Vec<Odds>,
 }
 
@@ -69,7 +71,7 @@ impl LatencyTable {
         let racks = processes.iter().map(|process| process.rack.as_deref().and_then(number)).collect();
         let law = |one: &String, other: &String| {
             let is_pair = |(a, b, _): &&(String, String, Odds)| (a == one && b == other) || (a == other && b == one);
-            // A pair applies in both directions.
+            // The latency configured for a pair of racks applies in both directions.
             scenario.network.between.iter().find(is_pair).map_or(scenario.network.latency, |(_, _, law)| *law)
         };
         let between = names.iter().flat_map(|one| names.iter().map(move |other| law(one, other))).collect();
@@ -139,7 +141,7 @@ impl Setup {
             ProcessId::Client(number) => usize::from(number).checked_sub(1).map(|nth| self.brokers + self.lone_controllers + nth),
             ProcessId::World => None,
         };
-        let index = ProcessIndex::new(position.expect("processes are numbered from 1, and the world is none of them"));
+        let index = ProcessIndex::new(position.expect("process IDs start at 1, and `ProcessId::World` has no index"));
         assert!(self.processes.get(index.as_usize()).is_some_and(|other| other.id == process), "no such process: {process}");
         index
     }
@@ -158,7 +160,7 @@ impl Setup {
         self.distances.as_ref().map_or(near, |distances| distances.latency(near, from, to))
     }
 
-    /// `socket.connection.setup.timeout.ms` and its maximum.
+    /// Returns a client's `socket.connection.setup.timeout.ms` and `socket.connection.setup.timeout.max.ms`.
     pub(super) fn connection_setup_timeouts(&self, client: ProcessIndex) -> (Duration, Duration) {
         match &self.process(client).setup {
             ProcessSetup::Node(setup) => (setup.config.connection_setup_timeout, setup.config.connection_setup_timeout_max),
@@ -176,41 +178,41 @@ impl Setup {
         self.indexes().filter(is_in_rack).collect()
     }
 
-    /// The first voters of the metadata quorum. Their directory ids are those of their first incarnation.
+    /// Returns the initial voters of the metadata quorum. Each voter's directory ID is derived from its first incarnation.
     pub(super) fn first_voters(&self) -> VoterSetFacts {
         let directory = self.is_voter_uuid_on.then_some(DirectoryId(1));
         let voters = self.controllers.iter().take(self.voters).map(|voter| VoterKey { voter: *voter, directory });
         VoterSetFacts { offset: Offset::ZERO, epoch: LeaderEpoch::ZERO, voters: voters.collect() }
     }
 
-    /// The brokers that start with the run.
+    /// Returns the brokers that start at time zero.
     pub(super) fn first_brokers(&self) -> impl Iterator<Item = BrokerId> {
         let first = self.processes.iter().filter(|process| process.plan.start == Instant::ZERO);
         first.filter_map(|process| if let ProcessId::Broker(broker) = process.id { Some(broker) } else { None })
     }
 
     pub(super) fn broker_count(&self) -> u16 {
-        u16::try_from(self.brokers).expect("the scenario reader refuses more brokers")
+        u16::try_from(self.brokers).expect("the scenario parser limits the number of brokers")
     }
 
-    /// Whether random faults may strike this client: a consumer, or a service.
+    /// Returns whether a process is a consumer or a service. Random faults can crash, pause or close only those clients.
     pub(super) fn is_consumer(&self, index: ProcessIndex) -> bool {
         matches!(self.process(index).setup, ProcessSetup::Consumer(_) | ProcessSetup::Service(_))
     }
 
-    /// The index of the admin client.
+    /// Returns the index of the admin client.
     pub(super) fn admin(&self) -> ProcessIndex {
         let is_admin = |process: &ProcessSpec| matches!(process.setup, ProcessSetup::Admin(_));
         ProcessIndex::new(self.processes.iter().position(is_admin).expect("every scenario has an admin client"))
     }
 
-    /// The name of a process in the scenario.
+    /// Returns the name that the scenario gives to a process.
     pub(super) fn name(&self, process: ProcessId) -> String {
         let found = self.processes.iter().find(|other| other.id == process);
         found.map_or_else(|| process.to_string(), |found| found.name.clone())
     }
 
-    /// The same by index.
+    /// Returns the name of the process at `index`.
     pub(super) fn name_at(&self, index: ProcessIndex) -> &str {
         &self.process(index).name
     }
@@ -222,7 +224,7 @@ impl Setup {
         }
     }
 
-    /// `None` for a client.
+    /// Returns a server's configuration, or `None` if the process is a client.
     pub(super) fn server_config(&self, index: ProcessIndex) -> Option<&BrokerConfig> {
         if let ProcessSetup::Node(setup) = &self.process(index).setup { Some(&setup.config) } else { None }
     }
@@ -236,7 +238,7 @@ impl Setup {
         self.processes.iter().map(|process| Script::new(Arc::clone(&process.plan))).collect()
     }
 
-    /// The drift of a process's clocks at the start of the run, in parts per million.
+    /// Returns a process's initial clock drift, in parts per million.
     pub(super) fn first_drift(&self, index: ProcessIndex) -> i32 {
         self.process(index).clock.drift_ppm
     }
@@ -256,7 +258,7 @@ impl Setup {
     }
 
     fn process(&self, index: ProcessIndex) -> &ProcessSpec {
-        self.processes.get(index.as_usize()).expect("every process is in this list")
+        self.processes.get(index.as_usize()).expect("every process index is valid")
     }
 }
 
@@ -272,8 +274,7 @@ fn servers(scenario: &Scenario) -> Vec<ProcessSpec> {
         let spec = cluster.spec_of(process);
         let rack = cluster.rack_of(process).map(str::to_owned);
         let mut config = spec.map_or(&cluster.config, |spec| &spec.config).clone();
-        // The broker registers with its rack, which decides about the placement of replicas and about fetches from the closest one
-        // (KIP-392).
+        // The broker registers with its rack, which affects replica placement and fetching from the closest replica (KIP-392).
         if let (ProcessId::Broker(_), Some(rack)) = (process, &rack) {
             config.broker_rack = Some(Arc::new(rack.clone()));
         }
@@ -323,16 +324,17 @@ fn clients(scenario: &Scenario) -> Vec<ProcessSpec> {
         let plan = ScriptPlan { start: service.start, ..ScriptPlan::idle(setup.name.clone()) };
         process(setup.process, &setup.name, ProcessSetup::Service(Arc::new(setup.clone())), plan)
     }));
-    // `index_of` computes indexes from client numbers. And a live session adds clients with higher numbers, which must not move the
-    // others.
+    // Sort by ID, because `index_of` computes indexes from client IDs. A live session adds clients with higher IDs, so the existing
+    // clients keep their indexes.
     all.sort_by_key(|client| client.id);
     all
 }
 
-/// Kafka refuses to create more partitions than this in one request.
+/// The maximum number of partitions that Kafka creates in one request.
 const PARTITIONS_PER_REQUEST: u32 = 10_000;
 
-/// The commands of the admin client. It creates the topics of the scenario first, at time zero, in as few requests as possible.
+/// Returns the admin client's commands. The first commands create the scenario's topics at time zero, using as few requests as
+/// possible.
 fn admin_commands(scenario: &Scenario) -> Vec<(Instant, Command)> {
     let timeout = scenario.admin.request_timeout.min(Duration::from_secs(86_400));
     let mut requests: Vec<CreateTopicsRequest> = Vec::new();

@@ -1,14 +1,15 @@
-//! The simulated world as a value: processes, queue, network, disks, clocks and random choices. It advances by turns.
+//! The complete state of a simulation, including its processes, event queue, network, disks, clocks and random choices.
 //!
-//! In a turn one machine handles one entry of the queue. [`World::begin`] takes entries from the queue, handles those that need no
-//! machine (faults, lost messages) and returns the turn of the first that does; [`World::step`] runs the machine; [`World::end`]
-//! applies its effects. A host calls these three in a loop and decides nothing.
+//! The simulation advances in *turns*. In each turn, one process's state machine handles one entry from the event queue.
+//! [`World::begin`] processes entries that need no state machine, such as faults and lost messages, until it can return the next
+//! turn. [`World::step`] runs the state machine, and [`World::end`] applies the resulting effects. A host calls these three methods
+//! in a loop and makes no decisions.
 //!
-//! A turn takes 5 µs and the latency of its disk calls. For that time the process is busy: its messages leave at the end of it,
-//! and its inputs wait.
+//! A turn takes 5 µs of simulated time plus the latency of its disk calls. During that time the process is busy, so new inputs are
+//! queued. The process's outgoing messages are sent when the turn ends.
 //!
-//! Invariant: between two turns a clone of the world continues exactly as the original does. What happens depends on
-//! (scenario, seed, pins) alone.
+//! Invariant: a clone made between two turns continues exactly as the original does. The outcome depends only on the scenario, the
+//! seed and the pinned choices.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -35,19 +36,21 @@ use crate::scenario::{FaultSpec, Scenario, When};
 use crate::security::Peer;
 use crate::time::{Duration, Instant, Trail};
 
-/// What every turn takes, besides its disk calls.
+/// The simulated duration of a turn, excluding disk latency.
 const TURN_TIME: Duration = Duration(5);
-/// A disk that keeps a process busy for so long must not keep it from its heartbeats. Shorter turns only delay them.
+/// If disk latency blocks a process for at least this long, the process keeps sending heartbeats during the turn. Shorter turns
+/// simply delay the heartbeats.
 const LONG_TURN: Duration = Duration::from_secs(1);
 
-/// An event with the line that emitted it.
+/// An event and the source location that emitted it.
 pub type LocatedEvent = (Event, &'static Location<'static>);
 
-/// The old name of [`LocatedEvent`].
+/// A deprecated alias for [`LocatedEvent`].
 #[deprecated(note = "renamed to `LocatedEvent`")]
 pub type Told = LocatedEvent;
 
-/// The whole simulated world between two turns. Its parts keep their own state and decide; the world carries out what they say.
+/// The complete state of a simulation between two turns. Each component owns its state and makes its own decisions, and `World`
+/// applies the results.
 #[derive(Clone, Debug)]
 pub struct World {
     pub(super) setup: Arc<Setup>,
@@ -63,7 +66,7 @@ pub struct World {
     pub(super) scripts: Vec<Script>,
     pub(super) events: EventLog,
     pub(super) outside: Outside,
-    /// Boxed, as most runs have no security.
+    /// The authentication state, which is boxed because most runs do not enable security.
     pub(super) handshakes: Option<Box<Handshakes>>,
     process_changes: Vec<ProcessChange>,
     pub(super) turns: u64,
@@ -71,16 +74,16 @@ pub struct World {
     pub(super) failed_assertion: Option<Arc<String>>,
 }
 
-/// A change that a host which keeps the machines itself must follow, in order.
+/// A process start or termination. A host that owns the state machines must apply these changes in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcessChange {
-    /// The process needs a new machine (see [`World::build`]).
+    /// The process started and needs a new state machine (see [`World::build`]).
     Started(ProcessIndex),
-    /// The machine is gone.
+    /// The process terminated, so its state machine must be dropped.
     Ended(ProcessIndex),
 }
 
-/// One turn of one machine, between its beginning and its end.
+/// A turn in progress, in which one state machine handles one input.
 #[derive(Debug)]
 pub struct Turn {
     index: ProcessIndex,
@@ -99,32 +102,32 @@ impl Turn {
         Self { index, moment, input: Some(input), out, deadline: None, heartbeat: None, is_for_heartbeat, failed_assertion: None }
     }
 
-    /// The same turn with the client of its request.
+    /// Attaches the identity of the client that sent this turn's request.
     pub(super) fn with_peer(mut self, peer: Option<Arc<Peer>>) -> Self {
         self.out.peer = peer;
         self
     }
 
-    /// The index of the process whose turn it is.
+    /// Returns the index of the process that runs this turn.
     #[must_use]
     pub fn process_index(&self) -> ProcessIndex {
         self.index
     }
 
-    /// The old name of [`Turn::process_index`].
+    /// A deprecated alias for [`Turn::process_index`].
     #[deprecated(note = "renamed to `process_index`")]
     #[must_use]
     pub fn place(&self) -> ProcessIndex {
         self.index
     }
 
-    /// The process whose turn it is.
+    /// Returns the ID of the process that runs this turn.
     #[must_use]
     pub fn process(&self) -> ProcessId {
         self.moment.process
     }
 
-    /// The response that the turn handles, if its input is one.
+    /// Returns the response that this turn handles, or `None` if the input is not a response.
     #[must_use]
     pub fn response(&self) -> Option<&Response> {
         match &self.input {
@@ -135,12 +138,13 @@ impl Turn {
 }
 
 impl World {
-    /// The world of a scenario at time zero. With `keeps_processes` it holds the machines itself, otherwise its host does.
+    /// Creates the simulation of a scenario at time zero. If `keeps_processes` is true, the simulation owns the state machines.
+    /// Otherwise, the host owns them.
     #[must_use]
     pub fn new(scenario: &Scenario, seed: u64, pins: &[Pin], keeps_processes: bool) -> Self {
         let scenario = &*scenario.drawn(seed);
         let setup = Arc::new(Setup::new(scenario));
-        // The pins of the caller come last: if a choice is pinned twice, the last pin counts.
+        // Put the caller's pins last, because the last pin wins if a choice is pinned twice.
         let pins = scenario.pins.iter().chain(pins).copied().collect::<Vec<_>>();
         let ids = setup.ids();
         let mut world = Self {
@@ -182,29 +186,30 @@ impl World {
         world
     }
 
-    /// From now on luck is that of another seed. Scripted faults and pinned choices stay.
+    /// Switches to a different seed for all future random choices. Scripted faults and pinned choices are unaffected.
     pub fn change_luck(&mut self, seed: u64) {
         self.choices.change_luck(seed);
     }
 
-    /// From now on the choices that luck has made are noted.
+    /// Starts recording the outcomes of random choices.
     pub fn note_choices(&mut self) {
         self.choices.note_all();
     }
 
-    /// The choices with another answer than the quiet one. A run without luck and with these pins is the same.
+    /// Returns the recorded choices that differ from their default values. Pinning these choices reproduces the run with randomness
+    /// turned off.
     #[must_use]
     pub fn noted_choices(&self) -> Vec<Pin> {
         self.choices.noted().to_vec()
     }
 
-    /// The random faults that struck, in order.
+    /// Returns the random faults that were injected, in order.
     #[must_use]
     pub fn random_faults(&self) -> Vec<FaultSpec> {
         self.faults.random_struck()
     }
 
-    /// Advances to the next turn. `None` when the run is over; its last event is then `RunEnded`.
+    /// Advances to the next turn. Returns `None` when the run is over, in which case the last event is `RunEnded`.
     pub fn begin(&mut self) -> Option<Turn> {
         let turn = self.begin_by(self.setup.end);
         if turn.is_none() && !self.is_over {
@@ -213,17 +218,18 @@ impl World {
         turn
     }
 
-    /// Advances to the next turn that begins at `end` or before. `None` when there is none: the time is then `end`.
+    /// Advances to the next turn that begins at or before `end`. If there is no such turn, advances the time to `end` and returns
+    /// `None`.
     pub fn begin_by(&mut self, end: Instant) -> Option<Turn> {
         self.outside.inputs.note_advance(end, &self.queue);
         let end = end.min(self.setup.end);
         while !self.is_over {
             let Some((at, due)) = self.queue.pop(end, &mut self.choices) else {
-                // `end` may be in the past, and true time does not go back.
+                // `end` may be in the past, and simulated time never goes backward.
                 self.now = self.now.max(end);
                 return None;
             };
-            assert!(at >= self.now, "true time does not go back");
+            assert!(at >= self.now, "simulated time must not go backward");
             self.now = at;
             let turn = match due {
                 Due::Fault(task) => {
@@ -242,23 +248,23 @@ impl World {
         None
     }
 
-    /// Runs the machine on its input. Only for a world that keeps its processes.
+    /// Runs the state machine on the turn's input. The simulation must own its state machines (see `keeps_processes`).
     pub fn step(&mut self, turn: &mut Turn) {
-        // It leaves its slot for the step, which needs the rest of the world as well. `make_mut` copies it only while a clone of
-        // the world shares it.
-        let mut process = self.slots[turn.index].process.take().expect("a process that has a turn is up and kept here");
+        // Take the state machine out of its slot, because the step also needs to borrow the rest of the simulation. `make_mut`
+        // copies the state machine only if a clone of the simulation shares it.
+        let mut process = self.slots[turn.index].process.take().expect("the simulation owns this running process");
         self.step_with(Arc::make_mut(&mut process), turn);
         self.slots[turn.index].process = Some(process);
     }
 
-    /// Runs a machine that its host keeps.
+    /// Runs a turn on a state machine that the host owns.
     pub fn step_with(&mut self, process: &mut Process, turn: &mut Turn) {
         let Some(input) = turn.input.take() else { return };
         let disk = Arc::make_mut(&mut self.slots[turn.index].disk);
         let mut context = Context::new(turn.moment, disk, &mut self.choices, &mut turn.out);
         let outcome = guarded(|| {
             process.step(input, &mut context);
-            // After a failed assertion the machine is in an undefined state, so its deadlines are not read.
+            // Read the deadlines inside the guard, because a failed assertion leaves the state machine in an undefined state.
             turn.deadline = process.next_deadline();
             turn.heartbeat = process.next_heartbeat();
         });
@@ -270,33 +276,34 @@ impl World {
         self.end_in_place(&mut turn);
     }
 
-    /// The same for a turn that stays where the host has it: it is large, and is copied each time it is moved.
+    /// Like [`World::end`], but borrows the turn to avoid copying a large value.
     pub(super) fn end_in_place(&mut self, turn: &mut Turn) {
         let Turn { index, moment, deadline, heartbeat, is_for_heartbeat, .. } = *turn;
         let (out, failed_assertion) = (std::mem::take(&mut turn.out), turn.failed_assertion.take());
         self.turns += 1;
         out.events.iter().for_each(|(event, _)| self.follow(index, event));
         self.events.append(out.events, out.next_step);
-        // A random crash in the middle of a turn discards all later effects, but the machine runs to the end of the turn. Its
-        // assertions then speak of a state that never existed.
+        // A crash partway through a turn discards all later effects, but the state machine still runs to the end of the turn.
+        // Ignore any failed assertion in that case, because it describes a state that never existed.
         if let Some(message) = failed_assertion.filter(|_| !out.is_dead) {
             return self.fail(index, moment, message);
         }
         self.report_disk_faults(index, moment.trail);
         if is_for_heartbeat {
-            // The turn that the disk holds up is not over: the process stays busy, and only this turn's effects leave.
+            // The turn that is blocked on the disk has not finished, so the process stays busy and only the heartbeat turn's
+            // effects are applied.
             self.apply_effects(index, out.effects);
             self.slots[index].deadline = deadline;
             self.set_heartbeat_timer(index, heartbeat);
             return;
         }
-        // Also for a process that ends below: the disk keeps its count of calls, and they must not slow down the next incarnation.
+        // Collect the disk calls even if the process is about to terminate, so that they do not slow down the next incarnation.
         let (latency, is_stalled) = self.disk_latency(index);
         let error = out.effects.iter().find_map(|effect| if let Effect::Halt { why } = effect { Some(why.clone()) } else { None });
-        // A pending crash happens in this turn even if the turn had fewer effects than the crash was to let through.
+        // A pending crash happens in this turn even if the turn produced too few effects to reach the crash point.
         let crash = self.slots[index].pending_crash;
         if crash.is_some() || error.is_some() || out.effects.iter().any(|effect| matches!(effect, Effect::Exit)) {
-            // What the process did before it ended has left it already.
+            // The effects that the process produced before terminating still take place.
             self.apply_effects(index, out.effects);
             match crash {
                 Some(crash) => self.crash(index, crash.kind, Some(crash.fault), moment.trail),
@@ -310,50 +317,53 @@ impl World {
         slot.deadline = deadline;
         slot.pending_effects = out.effects;
         self.queue.set(index, Timer::TurnEnd, end);
-        // A busy process takes no input. A deadline that passes during the turn comes at the end of it.
+        // A busy process handles no inputs, so a deadline that expires during the turn fires when the turn ends.
         self.set_deadline_timer(index, end);
         if is_stalled || latency >= LONG_TURN {
             self.set_heartbeat_timer(index, heartbeat);
         }
     }
 
-    /// While its disk keeps a broker busy, its deadline timer is used for its heartbeats: in Kafka another thread sends them.
+    /// Uses the deadline timer for heartbeats while a broker is blocked on its disk. Kafka sends heartbeats from a separate thread,
+    /// so a slow disk does not stop them.
     fn set_heartbeat_timer(&mut self, index: ProcessIndex, heartbeat: Option<Instant>) {
         let slot = &mut self.slots[index];
         slot.heartbeat = heartbeat;
         if let Some(at) = heartbeat {
-            // A heartbeat turn takes time like any other. Otherwise a heartbeat that stays due would repeat at one instant for
-            // ever.
+            // A heartbeat turn must take time like any other turn. Otherwise, a heartbeat that remains due would repeat forever at
+            // the same instant.
             let at = slot.clock.true_time(at).max(self.now.plus(TURN_TIME));
             self.queue.set(index, Timer::Deadline, at);
         }
     }
 
-    /// Hands over the events since the last call, in order.
+    /// Passes the events emitted since the previous call to `observe`, in order.
     pub fn drain(&mut self, observe: &mut dyn FnMut(&Event, &'static Location<'static>)) {
         self.events.drain(observe);
     }
 
-    /// Moves the events since the last call to the end of `into`.
+    /// Moves the events emitted since the previous call to the end of `into`.
     pub fn take_events(&mut self, into: &mut Vec<LocatedEvent>) {
         self.events.take(into);
     }
 
-    /// The starts and ends of processes since the last call, in order; only for a world whose host keeps the machines.
+    /// Returns the process starts and terminations since the previous call, in order. The changes are recorded only if the host
+    /// owns the state machines.
     pub fn take_process_changes(&mut self) -> Vec<ProcessChange> {
         std::mem::take(&mut self.process_changes)
     }
 
-    /// A new machine for a process. Its disk is the world's.
+    /// Builds a new state machine for a process. The process's disk remains part of the simulation.
     #[must_use]
     pub fn build(&self, index: ProcessIndex) -> Process {
         self.setup.build(index)
     }
 
-    /// Adds a fault to a run in progress; it strikes at its time, or 1 µs from now if that has passed. Returns its number and that
-    /// time. The scenario with this fault at its end, at the time returned, gives the same run from the start.
+    /// Adds a fault to a run in progress, and returns the fault's index and start time. If the requested time has passed, the fault
+    /// fires 1 µs from now. Appending the same fault to the scenario at the returned time reproduces the run from the start.
     pub fn inject(&mut self, mut fault: FaultSpec) -> (FaultIndex, Option<Instant>) {
-        // Turns of the present instant may be over, but a fault in the scenario comes before them. So it cannot strike at `now`.
+        // The fault cannot fire at `now`, because some turns at this instant may already have run and a scripted fault would have
+        // preceded them.
         if let When::At(at) = &mut fault.when {
             *at = (*at).max(self.now.plus(Duration(1)));
         }
@@ -366,14 +376,14 @@ impl World {
         self.events.emit(self.now, process, trail, fact.into())
     }
 
-    /// Carries out effects of a process outside of its turns: it sends messages and closes connections.
+    /// Applies effects on behalf of a process outside its turns, such as sending messages and closing connections.
     pub fn act(&mut self, process: ProcessId, effects: Vec<Effect>) {
         let index = self.index_of(process);
         self.apply_effects(index, effects);
         self.take_waiting_input(index);
     }
 
-    /// A process has answered outside of its turns, which may have let the next request of a connection in.
+    /// Wakes an idle process that has queued inputs. A response sent outside a turn can unblock the next request on its connection.
     pub(super) fn take_waiting_input(&mut self, index: ProcessIndex) {
         let slot = &mut self.slots[index];
         if slot.is_free() && !slot.inbox.is_empty() {
@@ -382,7 +392,7 @@ impl World {
         }
     }
 
-    /// The disk of a process, with what it has not flushed.
+    /// Returns mutable access to a process's disk, including its unflushed data.
     pub fn disk_mut(&mut self, process: ProcessId) -> &mut SimDisk {
         let index = self.index_of(process);
         Arc::make_mut(&mut self.slots[index].disk)
@@ -402,10 +412,10 @@ impl World {
         }
     }
 
-    /// The time that the disk calls of a process's last turn take, and whether a fault stalled any of them.
+    /// Returns the total latency of the disk calls in a process's last turn, and whether a fault stalled any of those calls.
     fn disk_latency(&mut self, index: ProcessIndex) -> (Duration, bool) {
         let slot = &mut self.slots[index];
-        // Most turns leave the disk alone, and `make_mut` is an atomic operation.
+        // Most turns do not use the disk, so avoid the atomic operation in `make_mut`.
         if !slot.disk.was_called() {
             return (Duration::ZERO, false);
         }
@@ -414,7 +424,8 @@ impl World {
         let mut latency = calls.stalled.0;
         let kinds = [(calls.writes, law.write), (calls.reads, law.read), (calls.syncs, law.sync)];
         for (kind, (count, odds)) in kinds.into_iter().enumerate().filter(|(_, (count, _))| *count > 0) {
-            // One draw for all calls of a kind. So the number of calls in a turn does not shift the choices of later turns.
+            // Make one random choice for all calls of the same type, so that the number of calls in a turn does not affect the
+            // choices in later turns.
             let each = self.choices.choose(ChoiceKind::DiskLatency, Subject::of(slot.id).about(kind as u64), odds);
             latency += each * u64::from(count);
         }
@@ -423,14 +434,14 @@ impl World {
 
     pub(super) fn set_script_timer(&mut self, index: ProcessIndex) {
         match self.scripts.get(index.as_usize()).and_then(Script::next_time) {
-            // A command may be due before the first start of its process. It then follows the start.
+            // A command that is scheduled before the process first starts runs immediately after the start.
             Some(at) => self.queue.set(index, Timer::Script, at.max(self.now)),
             None => self.queue.clear(index, Timer::Script),
         }
     }
 
-    /// Whether the admin client waits with the topics of the scenario. Brokers far from the controller are unfenced last, and a topic that
-    /// is created before has all its leaders in one region.
+    /// Returns whether the admin client must delay creating the scenario's topics. Brokers far from the controller are unfenced
+    /// last, so a topic created too early would have all of its leaders in one region.
     fn waits_for_brokers(&self, index: ProcessIndex) -> bool {
         self.now < self.setup.topics_wait_until
             && index == self.setup.admin()
@@ -448,7 +459,7 @@ impl World {
         self.set_script_timer(index);
         match step? {
             ScriptStep::Start => {
-                // A fault at the same instant comes first and may have started the process.
+                // A fault at the same instant runs first and may already have started the process.
                 if !self.slots[index].is_up {
                     self.start(index, Trail::NONE);
                 }

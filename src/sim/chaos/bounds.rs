@@ -1,29 +1,39 @@
-//! Which random faults may strike now, and which disks may lose data, so that all promises of Kafka still hold.
+//! The limits that keep random faults within Kafka's fault tolerance.
 //!
-//! **Voters.** At most a minority is unavailable at a time: down, paused, about to crash, on a failing disk, or on a disk that the
-//! quorum does not know. A lone voter may be.
+//! These limits determine which random faults can be injected and which disks can lose data without violating any of Kafka's
+//! guarantees.
 //!
-//! **Copies on brokers.** Kafka promises nothing for a replica that lost data and still counts as in sync. So a broker that crashed
-//! with losses restarts only when committed metadata has it fenced and in no ISR. Until then its copy counts, or an AlterPartition
-//! in flight may make it count. If no other member of ISR and ELR has a disk that can be trusted, the broker restarts with all that
-//! was written to its disk, and the fault is reported as spared. That includes what a failed sync left in the page cache only and
-//! what a fault has corrupted: a later power failure or read would lose it after all. The last leader of a partition with an empty
-//! ISR is spared too: after an unclean shutdown the controller removes a broker from the ELR, whatever its disk has, and falls back
-//! on that leader (KIP-966). With `spare = "none"` partitions with a single replica lose what their disk loses. A disk fault that may lose data strikes at most min.insync.replicas - 1 copies of a partition at a
-//! time.
+//! **Voters.** At most a minority of the voters is unavailable at any time. A voter is unavailable if it is down, paused or about
+//! to crash, or if its disk is failing or is unknown to the quorum. As an exception, a sole voter may be unavailable.
 //!
-//! **Disks of voters.** A voter may lose what it never synced. Raft relies on what a voter has synced: no more than a majority need
-//! hold an entry, so a single disk that loses one can lose it for all. A voter whose disk may have done so gets a new disk. Its
-//! directory id is then new, and the operator replaces the voter (KIP-853). Without `voter-uuid` no voter's disk loses synced data.
+//! **Partition replicas.** Kafka guarantees nothing if a replica loses data while it still counts as in sync. A broker that lost
+//! data in a crash therefore restarts only after the committed metadata shows that it is fenced and in no ISR. Until then, its
+//! replicas count as in sync, or an in-flight AlterPartition request could add them to an ISR.
 //!
-//! **Suspected disks.** While a random disk fault is in force that may lose data, and after it has struck a call, the next crash
-//! takes the most that the fault may cost: what was not synced (failed or lying syncs, short reads) or the disk (corrupted or
-//! misdirected bytes). When a fault that has struck ends, the operator causes that crash. Meanwhile no other copy of the same
-//! partitions may have an unclean shutdown, since the controller would count that copy as lost as well.
+//! If no other member of the ISR or ELR has a reliable disk, the broker restarts with all of its written data, and the report says
+//! that the disk was protected. The restored data includes pages that a failed sync left only in the page cache and bytes that a
+//! fault corrupted, because a later power failure or read would otherwise lose them. The last leader of a partition with an empty
+//! ISR is also protected. After an unclean shutdown, the controller removes a broker from the ELR regardless of its disk contents
+//! and falls back to that last leader (KIP-966).
 //!
-//! **Consumers** may crash, pause or close in any number.
+//! With `protect = "none"`, a partition with a single replica loses whatever its disk loses. Disk faults that can lose data affect
+//! at most `min.insync.replicas - 1` replicas of a partition at a time.
 //!
-//! Invariant: within these bounds every check must hold, but for what `spare = "none"` gives up. A scenario that goes beyond them scripts its faults.
+//! **Voter disks.** A voter may lose data that it never synced. However, Raft relies on synced data. An entry may be stored on only
+//! a bare majority, so losing it from one disk can lose it for the whole quorum. If a voter may have lost synced data, its disk is
+//! replaced. The new disk has a new directory ID, so the simulated operator replaces the voter (KIP-853). Without `voter-uuid`,
+//! voters never lose synced data.
+//!
+//! **Suspect disks.** A disk is suspect while a random fault that can lose data is active on it, and after such a fault has
+//! affected a disk call. The next crash then applies the fault's worst-case loss. Failed syncs, falsely successful syncs and short
+//! reads lose the unsynced data. Corrupted or misdirected bytes lose the whole disk. If a fault has affected a disk call, the
+//! simulated operator triggers that crash when the fault ends. In the meantime, no other replica of the same partitions may shut
+//! down uncleanly, because the controller would treat that replica as lost too.
+//!
+//! **Consumers.** Any number of consumers may crash, pause or close.
+//!
+//! Invariant: every check must pass within these limits, except for the data loss that `protect = "none"` allows. A scenario that
+//! exceeds the limits must script its faults.
 
 use super::RandomFaults;
 use crate::config::TopicConfig;
@@ -35,17 +45,17 @@ use crate::sim::roles::Roles;
 use crate::sim::setup::Setup;
 use crate::time::Instant;
 
-/// Whether a broker that crashed with losses may restart.
+/// Whether a broker that lost data in a crash may restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Restart {
     Now,
-    /// Its copies still count.
+    /// The broker must wait, because its replicas may still count as in sync.
     Later,
-    /// Its copy is the last one of some partition, so its disk must keep what it has.
+    /// The broker has the last reliable replica of some partition, so its disk must keep its data.
     WithoutLoss,
 }
 
-/// What the bounds are judged from, at one instant.
+/// The simulation state that determines the limits on random faults at one instant.
 pub(in crate::sim) struct Bounds<'w> {
     pub(super) setup: &'w Setup,
     pub(super) slots: &'w Slots,
@@ -55,7 +65,7 @@ pub(in crate::sim) struct Bounds<'w> {
 }
 
 impl Bounds<'_> {
-    /// Whether a random fault of this kind may strike a process now.
+    /// Returns whether a random fault of this kind can be injected into the process now.
     pub(super) fn may_strike(&self, kind: ChaosKind, index: ProcessIndex) -> bool {
         let slot = &self.slots[index];
         let is_well = slot.is_up && slot.pauses == 0 && slot.pending_crash.is_none() && slot.shutdown_faults.is_empty();
@@ -67,15 +77,16 @@ impl Bounds<'_> {
             return false;
         }
         match kind {
-            // One at a time: the end of a drift restores the first rate, which would also end another drift.
+            // Allow only one clock fault at a time, because ending a drift restores the original rate and would also end any
+            // overlapping drift.
             ChaosKind::ClockJump | ChaosKind::ClockDrift => slot.clock_fault.is_none(),
-            // Links may fail in any number: Kafka loses no acknowledged record because of a lost message.
+            // Any number of links may fail, because lost messages never cause Kafka to lose an acknowledged record.
             ChaosKind::Cut | ChaosKind::CutOneWay | ChaosKind::Glitch | ChaosKind::Flap => true,
             ChaosKind::Loss | ChaosKind::Delay | ChaosKind::Jitter | ChaosKind::Duplicate => true,
             ChaosKind::Pause | ChaosKind::ShutDown => is_well && self.quorum_can_miss(index),
             ChaosKind::Crash | ChaosKind::Power => is_well && self.quorum_can_miss(index) && self.may_end_uncleanly(index),
             ChaosKind::DiskReplaced => is_well && self.may_lose_disk(index) && self.may_end_uncleanly(index),
-            // A broker halts when its disk fails, so this is a crash as well.
+            // A broker halts when its disk fails, so a disk failure also counts as a crash.
             ChaosKind::WriteFails | ChaosKind::ReadFails | ChaosKind::Full | ChaosKind::Stalls => {
                 is_sound && self.quorum_can_miss(index) && self.may_end_uncleanly(index)
             }
@@ -88,13 +99,14 @@ impl Bounds<'_> {
         }
     }
 
-    /// Whether the metadata quorum keeps its majority without this server. While a change of voters is not committed, that must
-    /// hold for both voter sets.
+    /// Returns whether the metadata quorum keeps its majority without this server. While a voter change is uncommitted, both the
+    /// old and the new voter set must keep a majority.
     fn quorum_can_miss(&self, index: ProcessIndex) -> bool {
         self.possible_voters().iter().all(|voters| self.voters_can_miss(voters, index))
     }
 
-    /// The voter sets that there may be soon: the committed one, the newest, and both without the voters that a command removes.
+    /// Returns the voter sets that could soon be in effect: the committed set, the newest set, and each of those sets without the
+    /// voters that are being removed.
     fn possible_voters(&self) -> Vec<Vec<VoterKey>> {
         let mut sets: Vec<Vec<VoterKey>> = self.roles.voter_sets().map(<[VoterKey]>::to_vec).into();
         let leaving: Vec<VoterKey> = self.removals_in_flight().collect();
@@ -106,7 +118,7 @@ impl Bounds<'_> {
         sets
     }
 
-    /// The voters that a command may still remove.
+    /// Returns the voters that a pending admin command could still remove.
     pub(super) fn removals_in_flight(&self) -> impl Iterator<Item = VoterKey> {
         let is_open = |(voter, until): &&(VoterKey, Instant)| *until > self.now && self.roles.voters().contains(voter);
         self.chaos.removed_voters.iter().filter(is_open).map(|(voter, _)| *voter)
@@ -119,7 +131,7 @@ impl Bounds<'_> {
         self.unavailable_of(voters.iter()) < tolerated(voters.len())
     }
 
-    /// Whether all other voters are available.
+    /// Returns whether all voters other than `voter` are available.
     pub(super) fn is_quorum_without(&self, voter: &VoterKey) -> bool {
         let voters = self.roles.voters();
         self.unavailable_of(voters.iter().filter(|other| *other != voter)) == 0
@@ -140,24 +152,24 @@ impl Bounds<'_> {
         voters.filter(is_unavailable).count()
     }
 
-    /// Whether a server may lose synced data.
+    /// Returns whether this server can safely lose synced data.
     fn may_lose_disk(&self, index: ProcessIndex) -> bool {
         let sets = self.possible_voters();
         let is_voter = sets.iter().any(|voters| voters.iter().any(|key| key.voter == self.id(index)));
         let is_lone_controller = matches!(self.id(index), ProcessId::Controller(_));
         if is_voter {
-            // A lone voter may be down, but its disk has the only copy of the metadata.
+            // A sole voter is allowed to be down, but its disk holds the only copy of the metadata.
             return sets.iter().all(|voters| voters.len() > 2) && self.setup.is_voter_uuid_on && self.quorum_can_miss(index);
         }
-        // A standby may be joining the quorum under its current directory id.
+        // A standby controller might be joining the quorum with its current directory ID.
         !is_lone_controller
     }
 
-    /// Whether every partition keeps enough trusted copies if this broker's disk loses data.
+    /// Returns whether every partition would keep enough reliable replicas if this broker's disk lost data.
     fn may_lose_copy(&self, index: ProcessIndex) -> bool {
         let ProcessId::Broker(broker) = self.id(index) else { return true };
         let suspects = self.distrusted().with(broker);
-        // A broker that is down has most likely had an unclean shutdown, and its copy counts as lost then.
+        // A broker that is down probably shut down uncleanly, in which case its replicas are treated as lost.
         let sound = self.brokers_where(|slot| slot.is_up && slot.pending_crash.is_none() && slot.disk_fault.is_none());
         self.roles.partitions().filter(|(_, facts)| facts.replicas.contains(&broker)).all(|(partition, facts)| {
             let struck = facts.replicas.iter().filter(|replica| suspects.contains(**replica)).count();
@@ -167,8 +179,8 @@ impl Bounds<'_> {
         })
     }
 
-    /// Whether a broker may have an unclean shutdown. The controller then counts its copies as lost, whatever its disk has
-    /// (KIP-966). So that must not happen while another disk may lose copies of the same partitions.
+    /// Returns whether a broker can safely shut down uncleanly. The controller then treats the broker's replicas as lost regardless
+    /// of its disk contents (KIP-966), so no other disk with the same partitions may be at risk of losing data.
     fn may_end_uncleanly(&self, index: ProcessIndex) -> bool {
         let ProcessId::Broker(broker) = self.id(index) else { return true };
         let suspects =
@@ -179,12 +191,13 @@ impl Bounds<'_> {
         let struck = suspects.with(broker);
         self.roles.partitions().filter(|(_, facts)| facts.replicas.contains(&broker)).all(|(partition, facts)| {
             let count = facts.replicas.iter().filter(|replica| struck.contains(**replica)).count();
-            // This broker is always counted, so one must be allowed even with min.insync.replicas=1.
+            // The count always includes this broker, so one affected replica must be allowed even with min.insync.replicas=1.
             count < self.min_isr(partition, facts).max(2)
         })
     }
 
-    /// The brokers whose copies may have lost data: on a failing disk, down with losses, or restarted and not registered yet.
+    /// Returns the brokers that may have lost data. Such a broker has a failing disk, is down after losing data, or has restarted
+    /// with data loss and not yet registered.
     fn distrusted(&self) -> BrokerSet {
         self.brokers_where(|slot| {
             let is_bad = slot.suspected_loss.is_some() || slot.disk_fault.is_some_and(RandomDiskFault::may_lose);
@@ -201,12 +214,12 @@ impl Bounds<'_> {
         brokers.collect()
     }
 
-    /// How many in-sync replicas `acks=all` needs, at most all of them.
+    /// Returns the number of in-sync replicas that `acks=all` requires, capped at the replication factor.
     fn min_isr(&self, partition: TopicPartition, facts: &PartitionFacts) -> usize {
         let own = self.roles.topic(partition.topic).map(|topic| topic.config.as_slice()).unwrap_or_default();
         let mut config: TopicConfig = self.setup.topic_defaults.clone();
         for (key, value) in own {
-            config.set(key, value).expect("the controller has checked the configurations of topics");
+            config.set(key, value).expect("the controller has already validated the topic configuration");
         }
         usize::try_from(config.min_insync_replicas).unwrap_or(usize::MAX).min(facts.replicas.len())
     }
@@ -216,12 +229,13 @@ impl Bounds<'_> {
         let mut must_wait = self.roles.is_unfenced(broker);
         let spares_single = self.setup.spares_single_copies;
         for (_, facts) in self.roles.partitions() {
-            // Kafka promises nothing for a topic with one replica, and its owner wants to see what that means.
+            // Kafka guarantees nothing for a partition with a single replica, and the scenario has opted in to seeing the
+            // consequences.
             if facts.replicas.len() == 1 && !spares_single {
                 continue;
             }
             let trusted = facts.isr.iter().chain(facts.elr.iter()).any(|other| !distrusted.contains(other));
-            // Without this copy only an unclean election could give the partition a leader.
+            // Without this replica, the partition could get a leader only through an unclean election.
             let is_last = facts.isr.contains(broker) && facts.isr.len() == 1 && facts.elr.is_empty();
             let is_last_resort = facts.isr.is_empty() && facts.last_known_elr.contains(broker);
             if is_last || is_last_resort || (facts.elr.contains(broker) && facts.isr.is_empty() && !trusted) {
@@ -232,20 +246,21 @@ impl Bounds<'_> {
         if must_wait { Restart::Later } else { Restart::Now }
     }
 
-    /// The most that a random disk fault may cost a server. The next crash takes that much.
+    /// Returns the worst-case data loss that a random disk fault can cause on a server. The server's next crash applies that loss.
     pub(in crate::sim) fn worst_loss(&self, index: ProcessIndex, fault: DiskFault) -> CrashKind {
         let is_voter = self.roles.voters().iter().any(|key| key.voter == self.id(index));
         match fault {
             DiskFault::WriteFailed | DiskFault::ReadFailed | DiskFault::Full | DiskFault::Stalled => CrashKind::Process,
             DiskFault::SyncFailed => CrashKind::Power,
-            // It may have lost synced entries, and the quorum counts on them while it votes under this directory id.
+            // The voter may have lost synced entries, and the quorum relies on those entries as long as the voter keeps its
+            // directory ID.
             DiskFault::SyncLied | DiskFault::ShortRead if is_voter => CrashKind::DiskReplaced,
             DiskFault::SyncLied | DiskFault::ShortRead => CrashKind::Power,
             DiskFault::BitRot | DiskFault::MisdirectedWrite => CrashKind::DiskReplaced,
         }
     }
 
-    /// The key under which a controller votes with the disk that it has now.
+    /// Returns a controller's voter key, based on its current disk.
     pub(super) fn key_of(&self, process: ProcessId) -> VoterKey {
         let directory = self.setup.is_voter_uuid_on.then(|| directory_of(&self.slots[self.setup.index_of(process)]));
         VoterKey { voter: process, directory }
@@ -256,13 +271,13 @@ impl Bounds<'_> {
     }
 }
 
-/// How many voters may be unavailable at a time. Of two none: both are needed for a majority, and the quorum may have two voters
-/// while one is being replaced.
+/// Returns the number of voters that may be unavailable at the same time. A quorum of two, which can occur while a voter is being
+/// replaced, needs both voters for a majority.
 fn tolerated(voters: usize) -> usize {
     if voters == 1 { 1 } else { voters.saturating_sub(1) / 2 }
 }
 
-/// The directory id of a voter with this slot's disk.
+/// Returns the directory ID of the disk in this slot.
 fn directory_of(slot: &Slot) -> DirectoryId {
     DirectoryId(slot.formatted_by.0)
 }

@@ -1,5 +1,6 @@
-//! The description of a random fault in one line. It is part of the `FaultDrawn` event, so every word of it counts in the trace
-//! hash.
+//! Formats the one-line description of a random fault.
+//!
+//! The description is stored in the `FaultDrawn` event, so changing any word changes the trace hash.
 
 use super::draw::PERCENT;
 use crate::context::Command;
@@ -34,7 +35,7 @@ pub(super) fn describe(setup: &Setup, kind: ChaosKind, action: &FaultAction) -> 
         FaultAction::Delay { from, to, by, .. } => format!("{name} {by} {} -> {}", names(from), names(to)),
         FaultAction::Jitter { from, to, most, .. } => format!("{name} up to {most} {} -> {}", names(from), names(to)),
         FaultAction::Flap { from, to, every, .. } => format!("{name} every {every} {} | {}", names(from), names(to)),
-        // No kind of random fault harms answers.
+        // Random faults never include response faults or security faults.
         FaultAction::Answer(_) | FaultAction::Security(_) => name.to_string(),
         FaultAction::ClockJump { target, by_us } => {
             format!("{name} {} by {}ms", names(std::slice::from_ref(target)), by_us / 1_000)

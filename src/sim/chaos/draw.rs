@@ -1,4 +1,4 @@
-//! One random fault: its kind, its victim, its strength and its duration.
+//! Generates the kind, target, intensity and duration of a random fault.
 
 use std::ops::RangeInclusive;
 
@@ -10,43 +10,43 @@ use crate::scenario::{Chaos, ChaosKind, FaultAction, FaultSpec, Target, When};
 use crate::sim::process::ProcessIndex;
 use crate::time::{Duration, Instant};
 
-/// The shortest and the longest random delay of messages.
+/// The range of random message delays.
 const DELAY: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_millis(200);
-/// The shortest and the longest glitch of a network.
+/// The range of durations for a network glitch.
 const GLITCH: RangeInclusive<Duration> = Duration::from_millis(10)..=Duration::from_millis(2_000);
-/// How long the cuts of a random flapping link last, and the times between them.
+/// The range of intervals at which a flapping link fails and recovers.
 const FLAP: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(300);
-/// The shortest and the longest random stall of a disk call.
+/// The range of durations for a randomly stalled disk call.
 const STALL: RangeInclusive<Duration> = Duration::from_millis(5)..=Duration::from_millis(400);
-/// How many calls a random stall strikes. A start that recovers a log makes hundreds of calls in one turn; if all of them stalled,
-/// the broker would be busy until long after the end of the fault.
+/// The number of disk calls that a random stall affects. Log recovery at startup makes hundreds of calls in one turn, so stalling
+/// every call would block the broker long after the fault ends.
 const STALLED_CALLS: u32 = 20;
-/// The range of random losses, in percent of the messages.
+/// The range of random message loss rates, as a percentage.
 const LOSS_PERCENT: RangeInclusive<u64> = 1..=15;
-/// The range of random duplications, in percent of the requests.
+/// The range of random request duplication rates, as a percentage.
 const DUPLICATE_PERCENT: RangeInclusive<u64> = 5..=50;
-/// One percent in parts per million.
+/// One percent, expressed in parts per million.
 pub(super) const PERCENT: u32 = 10_000;
-/// The largest random jump of a wall clock in ms, forwards or backwards.
+/// The maximum random wall clock jump in either direction, in milliseconds.
 const JUMP_MS: u64 = 5_000;
-/// The largest random drift of clocks in parts per million, too fast or too slow.
+/// The maximum random clock drift in either direction, in parts per million.
 const DRIFT_PPM: u64 = 50_000;
 
-/// A random fault that has been drawn.
+/// The result of generating a random fault.
 pub(super) enum Drawn {
     Strikes(FaultSpec),
-    /// No process may be struck by a fault of its kind now.
+    /// No process is currently an eligible target for this kind of fault.
     Misses(FaultSpec),
 }
 
-/// Draws within the bounds of one instant. It changes nothing but the choices.
+/// Generates random faults within the current limits. The generator changes no state other than the random choices.
 pub(super) struct Draw<'w> {
     pub bounds: Bounds<'w>,
     pub choices: &'w mut Choices,
 }
 
 impl Draw<'_> {
-    /// `None` when `[chaos]` has no kinds.
+    /// Generates a random fault. Returns `None` if `[chaos]` enables no fault kinds.
     pub(super) fn fault(&mut self, chaos: &Chaos) -> Option<Drawn> {
         let (kind, now) = (self.draw_kind(chaos)?, self.bounds.now);
         let spans = if kind == ChaosKind::Glitch { GLITCH } else { chaos.lasts_min..=chaos.lasts_max };
@@ -61,7 +61,7 @@ impl Draw<'_> {
             _ => format!(", for {lasts}"),
         };
         let text = format!("{now} {}{span}", describe(self.bounds.setup, kind, &action));
-        // A command has no duration, but it ends with an event like every fault.
+        // An admin command has no duration, but it still gets an end event like every other fault.
         let lasts = if matches!(action, FaultAction::Order(_)) { Duration::ZERO } else { lasts };
         Some(Drawn::Strikes(FaultSpec::drawn(now, Some(lasts), action, text)))
     }
@@ -71,7 +71,7 @@ impl Draw<'_> {
         chaos.kinds.get(usize::try_from(drawn).ok()?).copied()
     }
 
-    /// Draws the victim and the strength of a fault. `None` when no process may be struck.
+    /// Chooses the target and intensity of a fault. Returns `None` if no process is an eligible target.
     fn draw_action(&mut self, kind: ChaosKind) -> Option<FaultAction> {
         if matches!(kind, ChaosKind::Reassign | ChaosKind::Elect | ChaosKind::Voter) {
             return self.draw_order(kind).map(FaultAction::Order);
@@ -111,14 +111,14 @@ impl Draw<'_> {
                 FaultAction::Delay { from, to: self.draw_peers(victim, kind), by, only: None }
             }
             ChaosKind::Duplicate => {
-                // Only requests are duplicated, so the victim is their receiver.
+                // Only requests are duplicated, so the fault's target is the receiver.
                 let ppm = self.range_percent(strength, DUPLICATE_PERCENT);
                 FaultAction::Duplicate { from: self.draw_peers(victim, kind), to: from, ppm, only: None }
             }
             ChaosKind::ClockJump => FaultAction::ClockJump { target, by_us: self.range_around(strength, JUMP_MS) * 1_000 },
             ChaosKind::ClockDrift => {
                 let ppm = self.range_around(strength, DRIFT_PPM);
-                FaultAction::ClockDrift { target, ppm: i32::try_from(ppm).expect("the range is small") }
+                FaultAction::ClockDrift { target, ppm: i32::try_from(ppm).expect("the drift range fits in an i32") }
             }
             ChaosKind::WriteFails
             | ChaosKind::ReadFails
@@ -146,15 +146,15 @@ impl Draw<'_> {
         candidates.get(usize::try_from(drawn).ok()?).copied()
     }
 
-    /// The other ends of the links that a fault strikes: all other processes, or some of them.
+    /// Chooses the remote ends of the affected links, which are either all other processes or a random subset.
     fn draw_peers(&mut self, victim: ProcessIndex, kind: ChaosKind) -> Vec<Target> {
         let others =
             self.bounds.setup.indexes().filter(|index| *index != victim).map(|index| self.bounds.id(index)).collect::<Vec<_>>();
         let mask = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let subject = Subject::of(self.bounds.id(victim)).about(kind as u64);
         let drawn = self.choices.choose(ChoiceKind::FaultTarget, subject, mask);
-        // The two lowest bits choose all peers in three of four cases. Otherwise each further bit chooses one, and there is at
-        // least one.
+        // The two lowest bits select all peers in three out of four cases. Otherwise, each remaining bit selects one peer, with a
+        // minimum of one peer.
         let has_all = drawn % 4 != 3;
         let chosen = |number: &usize| has_all || (drawn >> (2 + *number % 62)) & 1 == 1;
         let mut peers = others.iter().enumerate().filter(|(number, _)| chosen(number)).map(|(_, id)| *id).collect::<Vec<_>>();
@@ -164,32 +164,32 @@ impl Draw<'_> {
         peers.into_iter().map(Target::Process).collect()
     }
 
-    /// Draws a strength or a duration. `what` tells the draws for one fault apart.
+    /// Chooses an intensity or duration. `what` distinguishes the different choices made for one fault.
     fn range(&mut self, what: u64, range: RangeInclusive<u64>) -> u64 {
         let (low, high) = range.into_inner();
         let odds = Odds::Range { low, high, quiet: low + (high - low) / 2 };
         self.choices.choose(ChoiceKind::FaultSpan, Subject::default().about(what), odds)
     }
 
-    /// Draws a percentage. Returns parts per million.
+    /// Chooses a percentage and returns it in parts per million.
     fn range_percent(&mut self, what: u64, range: RangeInclusive<u64>) -> u32 {
-        u32::try_from(self.range(what, range)).expect("a percentage is small") * PERCENT
+        u32::try_from(self.range(what, range)).expect("a percentage fits in a u32") * PERCENT
     }
 
-    /// Draws a time in whole ms, so that its text in a scenario is exact.
+    /// Chooses a duration in whole milliseconds, so that a scenario file can represent it exactly.
     fn range_span(&mut self, what: u64, range: RangeInclusive<Duration>) -> Duration {
         Duration::from_millis(self.range(what, range.start().as_millis().max(1)..=range.end().as_millis().max(1)))
     }
 
-    /// Draws a number from `-most` to `most`.
+    /// Chooses a number from `-most` to `most`, inclusive.
     fn range_around(&mut self, what: u64, most: u64) -> i64 {
         let drawn = self.range(what, 0..=most * 2);
-        i64::try_from(drawn).expect("the ranges are small") - i64::try_from(most).expect("the ranges are small")
+        i64::try_from(drawn).expect("the range fits in an i64") - i64::try_from(most).expect("the range fits in an i64")
     }
 }
 
 impl FaultAction {
-    /// The action of a fault without a target: a cut of no links.
+    /// Returns a no-op action for a fault with no target. The action is a network partition that affects no links.
     fn nothing() -> Self {
         Self::Cut { from: Vec::new(), to: Vec::new(), one_way: false }
     }
@@ -202,7 +202,7 @@ impl FaultSpec {
 }
 
 impl ChaosKind {
-    /// `None` for kinds that are not about disks.
+    /// Returns the corresponding disk fault, or `None` if this kind of fault does not affect disks.
     fn disk_fault(self) -> Option<DiskFault> {
         match self {
             Self::WriteFails => Some(DiskFault::WriteFailed),

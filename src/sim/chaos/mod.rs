@@ -1,14 +1,18 @@
-//! Random faults, within what Kafka promises to survive.
+//! Random fault injection, limited to the failures that Kafka is designed to survive.
 //!
-//! * `bounds`: which faults may strike which process now, so that every promise still holds.
-//! * `draw`: one random fault within them. `orders`: random commands of an operator. `describe`: a random fault in one line.
+//! A random crash happens either immediately or partway through the target's next turn. The data that a disk loses is chosen when
+//! the process restarts. No random fault outlasts the `[chaos]` period, except that a controlled shutdown takes as long as it
+//! needs.
 //!
-//! These parts only read the world. What it does with their answers stands here.
+//! Invariant: the time, kind, target and duration of a random fault are all named choices, so every random fault can be rewritten
+//! as a scripted fault.
 //!
-//! A crash happens at once or in the middle of the victim's next turn. What a disk loses is drawn when the machine restarts. No
-//! random fault lasts beyond the end of `[chaos]`, except that a controlled shutdown takes as long as it needs.
+//! The submodules only read the simulation state, and this file applies their decisions.
 //!
-//! Invariant: the time, the kind, the victim and the duration are choices, so each random fault can be written as a scripted one.
+//! * `bounds` decides which faults can be injected into each process without violating a guarantee.
+//! * `draw` generates one random fault within those limits.
+//! * `orders` generates random operator commands.
+//! * `describe` formats a random fault as one line of text.
 
 mod bounds;
 mod describe;
@@ -30,21 +34,21 @@ use crate::protocol::{AddRaftVoterRequest, RemoveRaftVoterRequest, Request};
 use crate::scenario::{Chaos, ChaosKind};
 use crate::time::{Duration, Instant, Trail};
 
-/// How long the admin client repeats a command that nobody carries out.
+/// The time for which the admin client retries a command that has not succeeded.
 const ADMIN_PATIENCE: Duration = Duration::from_secs(60);
-/// How often a process that may not restart yet is checked again.
+/// The interval between checks of whether a crashed process may restart.
 pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// A random crash happens at once or after one of this many effects of the victim's next turn.
+/// The maximum number of effects that a process completes in its next turn before a random crash.
 const CRASH_POINTS: u64 = 6;
-/// What random faults remember, besides what the slot of each process says about its disk.
+/// The state of random fault injection, apart from the disk state stored in each process's slot.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RandomFaults {
-    /// Voters that a command removes, and until when the admin client repeats it.
+    /// The voters that an admin command is removing, each with the time at which the admin client stops retrying.
     removed_voters: Vec<(VoterKey, Instant)>,
 }
 
 impl RandomFaults {
-    /// The admin client gets a command.
+    /// Records a command that was sent to the admin client.
     fn note_order(&mut self, command: &Command, now: Instant) {
         if let Command::Ask(Request::RemoveRaftVoter(request)) = command {
             self.removed_voters.retain(|(_, until)| *until > now);
@@ -53,33 +57,34 @@ impl RandomFaults {
     }
 }
 
-/// The last effect of its next turn that a crashing process still has; 0: it crashes at once.
+/// Chooses how many effects of its next turn a process completes before crashing. A result of 0 means that the process crashes
+/// immediately.
 pub(super) fn draw_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
     let subject = Subject::of(victim);
     let point = choices.choose(ChoiceKind::CrashPoint, subject, Odds::Range { low: 0, high: CRASH_POINTS, quiet: 0 });
-    u32::try_from(point).expect("there are few crash points")
+    u32::try_from(point).expect("a crash point fits in a u32")
 }
 
-/// The same for a scripted crash: 0, unless it is pinned.
+/// Returns the crash point of a scripted crash, which is 0 unless the choice is pinned.
 pub(super) fn pinned_crash_point(choices: &mut Choices, victim: ProcessId) -> u32 {
     let subject = Subject::of(victim);
     let (_, nth) = choices.choose_counted(ChoiceKind::CrashPoint, subject, Odds::one_of(1));
     let pinned = choices.pinned(ChoiceKind::CrashPoint, subject, nth).unwrap_or(0);
-    u32::try_from(pinned.min(CRASH_POINTS)).expect("there are few crash points")
+    u32::try_from(pinned.min(CRASH_POINTS)).expect("a crash point fits in a u32")
 }
 
 impl World {
-    /// What random faults may do now.
+    /// Returns the current limits on random faults.
     pub(super) fn bounds(&self) -> Bounds<'_> {
         Bounds { setup: &self.setup, slots: &self.slots, roles: &self.roles, chaos: &self.chaos, now: self.now }
     }
 
-    /// Draws a random fault, lets it strike, and schedules the next.
+    /// Generates and injects a random fault, and schedules the next random fault.
     pub(super) fn draw_fault(&mut self) {
         let Some(chaos) = self.setup.chaos.clone().filter(|_| self.faults.may_add_random()) else { return };
-        // First, since a draw without a victim must not end the series.
+        // Schedule the next fault first, so that the sequence continues even if this fault has no eligible target.
         self.schedule_random_fault(&chaos, self.now);
-        // Not `self.bounds()`, which would borrow the choices as well.
+        // Calling `self.bounds()` would also borrow `self.choices`, so build the value by hand.
         let bounds = Bounds { setup: &self.setup, slots: &self.slots, roles: &self.roles, chaos: &self.chaos, now: self.now };
         match (Draw { bounds, choices: &mut self.choices }).fault(&chaos) {
             None => {}
@@ -97,7 +102,7 @@ impl World {
         }
     }
 
-    /// Schedules the next random fault, unless `[chaos]` is over by then.
+    /// Schedules the next random fault, unless it would fall after the end of the `[chaos]` period.
     pub(super) fn schedule_random_fault(&mut self, chaos: &Chaos, from: Instant) {
         let mean = chaos.every.0.max(1);
         let odds = Odds::Range { low: mean / 2, high: mean + mean / 2, quiet: mean };
@@ -108,13 +113,14 @@ impl World {
         }
     }
 
-    /// Whether a random fault of this kind may strike a process now.
+    /// Returns whether a random fault of this kind can be injected into the process now.
     #[must_use]
     pub fn may_be_struck(&self, process: ProcessId, kind: ChaosKind) -> bool {
         self.bounds().may_strike(kind, self.index_of(process))
     }
 
-    /// Whether the victim of a random fault may restart now. Undoes the losses of its disk if it has the last copy of a partition.
+    /// Returns whether the target of a random fault may restart now. If the target has the last reliable replica of a partition,
+    /// its disk's data loss is undone.
     pub(super) fn may_restart(&mut self, fault: FaultIndex, victim: Option<Instance>) -> bool {
         let Some(victim) = victim else { return true };
         let slot = &self.slots[victim.index];
@@ -139,7 +145,7 @@ impl World {
         }
     }
 
-    /// Notes that a fault has struck a call of this server's disk.
+    /// Marks a server's disk as suspect after a fault affects a disk call.
     pub(super) fn suspect_disk(&mut self, index: ProcessIndex, fault: FaultIndex, struck: DiskFault) {
         let loss = self.bounds().worst_loss(index, struck);
         if !is_random(fault) || loss == CrashKind::Process {
@@ -149,7 +155,7 @@ impl World {
         slot.suspected_loss = Some(slot.suspected_loss.map_or(loss, |old| worse(old, loss)));
     }
 
-    /// At the end of a random fault, turns off the machines whose disks it has struck.
+    /// When a random fault ends, powers off the servers whose disks the fault made suspect.
     pub(super) fn retire_disks(&mut self, fault: FaultIndex, victims: &[Instance]) {
         for victim in victims.iter().copied() {
             self.end_disk_fault(fault, victim.index);
@@ -160,7 +166,7 @@ impl World {
         }
     }
 
-    /// Gives the admin client a command.
+    /// Sends a command to the admin client on behalf of a fault.
     pub(super) fn give_order(&mut self, fault: FaultIndex, command: Command) {
         self.order(command);
         self.faults.add_impact(Some(fault), |impact| impact.orders += 1);
@@ -174,14 +180,14 @@ impl World {
         }
     }
 
-    /// Replaces a voter that restarted with a new disk. Its directory id is new, so the quorum counts it as another voter
-    /// (KIP-853).
+    /// Replaces a voter that restarted with a new disk. The disk has a new directory ID, so the quorum treats the server as a
+    /// different voter (KIP-853).
     pub(super) fn replace_voter(&mut self, index: ProcessIndex) {
         let process = self.id(index);
         let lost = self.roles.voters().iter().find(|key| key.voter == process).copied();
-        // Without directory ids the quorum takes the server with its new disk for the same voter.
+        // Without directory IDs, the quorum treats the server as the same voter despite the new disk.
         let Some(lost) = lost.filter(|key| key.directory.is_some()) else { return };
-        // Removed first: the quorum refuses a second voter with the same server id (DUPLICATE_VOTER).
+        // Remove the old voter first, because the quorum rejects a second voter with the same node ID (DUPLICATE_VOTER).
         self.order(Command::Ask(RemoveRaftVoterRequest { voter: lost }.into()));
         self.order(Command::Ask(AddRaftVoterRequest { voter: self.bounds().key_of(process) }.into()));
     }

@@ -1,6 +1,6 @@
-//! Random commands of an operator: reassignments, preferred leader elections, changes of voters.
+//! Generates random operator commands for reassignments, preferred leader elections and voter changes.
 //!
-//! The admin client gets them like those of `[[admin]]`. The cluster may refuse them.
+//! The admin client handles these commands in the same way as the commands in `[[admin]]`, and the cluster may reject them.
 
 use super::draw::Draw;
 use crate::choice::{ChoiceKind, Odds, Subject};
@@ -13,13 +13,13 @@ use crate::protocol::{
 use crate::scenario::ChaosKind;
 use crate::time::Duration;
 
-/// The timeout in the requests.
+/// The timeout specified in each admin request.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// Random commands do not make the quorum smaller than this.
+/// Random commands never shrink the quorum below this number of voters.
 const VOTERS_MIN: usize = 3;
 
 impl Draw<'_> {
-    /// Draws a command; `None` when none of this kind is possible now.
+    /// Generates a command of the given kind. Returns `None` if no such command is currently possible.
     pub(super) fn draw_order(&mut self, kind: ChaosKind) -> Option<Command> {
         let elect = || ElectLeadersRequest { kind: ElectionType::Preferred, partitions: None, timeout: TIMEOUT };
         let request = match kind {
@@ -31,7 +31,8 @@ impl Draw<'_> {
         request.map(Command::Ask)
     }
 
-    /// Reassigns a partition to as many brokers as it has now, or cancels its reassignment, if there is one.
+    /// Reassigns a random partition without changing its replication factor, or cancels the partition's reassignment if one is in
+    /// progress.
     fn draw_move(&mut self) -> Option<AlterPartitionReassignmentsRequest> {
         let all: Vec<_> = self.bounds.roles.partitions().map(|(partition, _)| partition).collect();
         let index = self.pick(ChaosKind::Reassign, all.len())?;
@@ -54,19 +55,20 @@ impl Draw<'_> {
         Some(AlterPartitionReassignmentsRequest { partitions: vec![Reassignment { partition, replicas }], timeout: TIMEOUT })
     }
 
-    /// Adds a running controller to the voters, or removes a voter from a quorum that is large enough.
+    /// Adds a running controller as a voter, or removes a voter if the quorum is large enough.
     fn draw_voter(&mut self) -> Option<Request> {
         let voters = self.bounds.roles.voters().to_vec();
         let is_voter = |process: &ProcessId| voters.iter().any(|key| key.voter == *process);
         let controllers = self.bounds.setup.controllers.clone();
-        // A new voter must have caught up with the log of the leader (KIP-853), so only a controller that follows it is added.
+        // A new voter must have caught up with the leader's log (KIP-853), so only a controller that is following the leader can be
+        // added.
         let ready = controllers
             .iter()
             .copied()
             .filter(|process| self.bounds.slots[self.bounds.setup.index_of(*process)].is_in_quorum && !is_voter(process));
         let joining = ready.map(|process| AddRaftVoterRequest { voter: self.bounds.key_of(process) }.into());
         let mut orders: Vec<Request> = joining.collect();
-        // One at a time, and none that the others could not do without: an operator looks at the quorum first.
+        // Like a careful operator, remove only one voter at a time, and only if all other voters are available.
         if voters.len() > VOTERS_MIN && self.bounds.removals_in_flight().next().is_none() {
             let removable = voters.iter().filter(|voter| self.bounds.is_quorum_without(voter));
             orders.extend(removable.map(|voter| Request::from(RemoveRaftVoterRequest { voter: *voter })));

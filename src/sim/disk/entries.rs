@@ -1,18 +1,18 @@
-//! The entries of a folder, and the operations on them since its last sync.
+//! The entries of a directory, and the operations performed on them since the last sync.
 //!
-//! Invariant: undoing the unsynced operations in reverse order gives the folder as of its last sync.
+//! Invariant: undoing the unsynced operations in reverse order restores the directory to its state at the last sync.
 
 use super::file::DiskFile;
 use crate::files::FileName;
 
-/// The files are in the order of their names.
+/// A directory's files, sorted by name, and its unsynced operations.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Entries {
     pub(super) files: Vec<(FileName, DiskFile)>,
     pub(super) unsynced: Vec<Operation>,
 }
 
-/// An operation on the entries of a folder, with all that undoing it needs.
+/// An operation on a directory entry, with the information needed to undo it.
 #[derive(Clone, Debug)]
 pub(super) enum Operation {
     Created(FileName),
@@ -21,7 +21,7 @@ pub(super) enum Operation {
 }
 
 impl Operation {
-    /// The name of the entry after the operation.
+    /// Returns the name of the affected entry after the operation.
     pub(super) fn subject(&self) -> FileName {
         match self {
             Self::Created(name) | Self::Deleted(name, _) => *name,
@@ -39,7 +39,7 @@ impl Entries {
         self.index_of(name).ok().and_then(|index| self.files.get(index)).map(|(_, file)| file)
     }
 
-    /// The file of this name. Creates it when it does not exist.
+    /// Returns the file with the given name, creating the file if it does not exist.
     pub(super) fn make(&mut self, name: FileName) -> &mut DiskFile {
         let index = match self.index_of(name) {
             Ok(index) => index,
@@ -49,10 +49,10 @@ impl Entries {
                 index
             }
         };
-        &mut self.files.get_mut(index).expect("the file was found or made at this index").1
+        &mut self.files.get_mut(index).expect("the file was just found or created at this index").1
     }
 
-    /// Puts a file under a name and returns the one it replaced.
+    /// Stores a file under `name` and returns the file that was replaced, if any.
     pub(super) fn put(&mut self, name: FileName, file: DiskFile) -> Option<DiskFile> {
         match self.index_of(name) {
             Ok(index) => self.files.get_mut(index).map(|(_, old)| std::mem::replace(old, file)),
@@ -67,17 +67,17 @@ impl Entries {
         self.index_of(name).ok().map(|index| self.files.remove(index).1)
     }
 
-    /// Whether a power failure would change nothing.
+    /// Returns whether the directory and its files would survive a power failure unchanged.
     pub(super) fn is_durable(&self) -> bool {
         self.unsynced.is_empty() && self.files.iter().all(|(_, file)| file.is_durable())
     }
 
-    /// Whether a power failure would change nothing, and no fault has changed written data.
+    /// Returns whether the directory is durable and no fault has altered its files.
     pub(super) fn is_sound(&self) -> bool {
         self.is_durable() && self.files.iter().all(|(_, file)| file.is_sound())
     }
 
-    /// Makes all entries durable and restores all that was written to the files.
+    /// Makes all entries durable and restores all data that was written to the files.
     pub(super) fn make_whole(&mut self) {
         self.unsynced.clear();
         for (_, file) in &mut self.files {
@@ -85,7 +85,7 @@ impl Entries {
         }
     }
 
-    /// Undoes an operation. Returns the length of the file that no longer has its name.
+    /// Undoes an operation and returns the length of the file that was removed or renamed back.
     pub(super) fn undo(&mut self, operation: Operation) -> u64 {
         match operation {
             Operation::Created(name) => self.take(name).map_or(0, |file| file.length()),

@@ -1,8 +1,9 @@
-//! The rules that make the calls of a disk fail, and the calls that they have struck.
+//! The rules that make disk calls fail, and the record of the affected calls.
 //!
-//! A rule strikes every call that it matches, until it has struck `left` times or is removed. Some strikes need random numbers: how
-//! much of a failed write is there, which bit flips, where a write lands. They are computed from `luck`, which is drawn when the
-//! rule is made, and from the number of strikes. So the same rule does the same to the same calls.
+//! A rule applies to every matching call until it has fired `left` times or is removed. Some faults need random values, such as the
+//! length of a partial write, the bit to flip or the destination of a misdirected write. Those values are derived from the rule's
+//! `luck` seed and the number of times that the rule has fired. The same rule therefore always has the same effect on the same
+//! sequence of calls.
 
 use xxhash_rust::xxh64::xxh64;
 
@@ -11,62 +12,62 @@ use crate::files::{FileName, FilePath, Folder};
 use crate::ids::{LogDirectory, TopicPartition};
 use crate::time::Duration;
 
-/// The bytes that a device writes atomically.
+/// The size of a sector, which is the unit that a device writes atomically.
 pub const SECTOR_BYTES: u64 = 512;
 
 /// The files that a rule matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RuleScope {
-    /// The segment files of a partition in any log directory.
+    /// Matches the segment files of a partition in any log directory.
     Segments(TopicPartition),
-    /// All files of this name, and their new versions while they have a temporary name.
+    /// Matches all files with this name, including their temporary replacement files.
     Name(FileName),
-    /// A folder: its files and its entries.
+    /// Matches a directory's files and entries.
     Folder(Folder),
-    /// A log directory with all folders and files in it.
+    /// Matches all files and subdirectories in a log directory.
     Directory(LogDirectory),
 }
 
-/// A rule that makes calls fail.
+/// A rule that injects a fault into matching disk calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskRule {
     pub kind: DiskFault,
-    /// `None`: all files.
+    /// The files that the rule applies to, or `None` for all files.
     pub only: Option<RuleScope>,
-    /// How many more calls it strikes; `None`: all until it is removed.
+    /// The remaining number of calls to affect, or `None` to affect every call until the rule is removed.
     pub left: Option<u32>,
-    /// The fault that added it.
+    /// The fault that added this rule.
     pub id: FaultIndex,
-    /// The source of all random numbers of its strikes; 0: they are all 0.
+    /// The seed for the rule's random values. If the seed is 0, every random value is 0.
     pub luck: u64,
-    /// The additional time of a stalled call.
+    /// The extra latency of a stalled call.
     pub stall: Duration,
 }
 
-/// A call that a rule has struck.
+/// A disk call that was affected by a fault rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Faulted {
-    /// The file; for the sync of a folder, any name in it.
+    /// The affected file. For a directory sync, this path is a placeholder inside the directory.
     pub file: FilePath,
     pub fault: DiskFault,
     /// The fault that added the rule.
     pub rule: FaultIndex,
-    /// For corrupted files, the first byte that differs from what was written.
+    /// The position of the first corrupted byte, if the fault corrupted the file.
     pub corrupted_at: Option<u64>,
 }
 
-/// The kinds of calls.
+/// The type of a disk call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DiskCall {
     Append,
-    /// Truncation, rename, deletion, change of the modification time.
+    /// A truncation, rename, deletion or update of the modification time.
     Change,
     Read,
     Sync,
     SyncFolder,
 }
 
-/// What a rule does to one call.
+/// The fault that a rule applies to one disk call.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Strike {
     pub(super) fault: DiskFault,
@@ -76,7 +77,7 @@ pub(super) struct Strike {
 }
 
 impl Strike {
-    /// A random number from 0 to `most`. `nth` tells several numbers of one strike apart.
+    /// Returns a random number from 0 to `most`, inclusive. `nth` distinguishes multiple random values for the same call.
     pub(super) fn draw(&self, nth: u64, most: u64) -> u64 {
         if self.luck == 0 || most == 0 {
             return 0;
@@ -113,20 +114,20 @@ impl DiskRules {
         self.struck.push(Faulted { file, fault: strike.fault, rule: strike.rule, corrupted_at });
     }
 
-    /// Whether there are no rules.
+    /// Returns whether the disk has no fault rules.
     pub(super) fn is_quiet(&self) -> bool {
         self.rules.is_empty()
     }
 
-    /// Lets the first rule that matches this call strike.
+    /// Fires the first rule that matches this call.
     pub(super) fn strike(&mut self, call: DiskCall, file: FilePath) -> Option<Strike> {
-        // A rule that has struck often enough stays until its fault ends. It must not hide the rules after it.
+        // An exhausted rule stays in the list until its fault ends, so skip it to let later rules match.
         let index =
             self.rules.iter().position(|rule| can_strike(rule.kind, call) && rule.left != Some(0) && rule.matches(call, file))?;
         let rule = self.rules.get_mut(index)?;
         let strike = Strike { fault: rule.kind, rule: rule.id, luck: rule.luck, stall: rule.stall };
         if rule.luck != 0 {
-            rule.luck = xxh64(&rule.luck.to_le_bytes(), 1).max(1); // other numbers for the next strike
+            rule.luck = xxh64(&rule.luck.to_le_bytes(), 1).max(1); // Advance the seed for the next call.
         }
         if let Some(left) = &mut rule.left {
             *left -= 1;

@@ -1,12 +1,12 @@
-//! One file of a simulated disk: the chunks that were appended to it, and how much of it is on the device.
+//! A file on a simulated disk, stored as a list of appended chunks plus the length that is durable.
 //!
-//! After a failed sync the page cache may mark pages as clean that are not on the device (`falsely_clean`). Readers still find
-//! them, but a power failure loses them, even when a later sync succeeds.
+//! After a failed sync, the page cache may mark pages as clean even though they never reached the device (`falsely_clean`). Reads
+//! still return those pages, but a power failure loses them even if a later sync succeeded.
 //!
-//! Invariant: `synced` is at most the length, no falsely clean range ends behind it, and chunks are contiguous from 0. Blocks of 64
-//! KB are shared, so that clones, truncations and reads copy no payload.
+//! Invariant: `synced` never exceeds the file length, no falsely clean range extends beyond `synced`, and the chunks are contiguous
+//! from position 0. Chunks are grouped into shared 64 KB blocks, so cloning, truncating and reading do not copy the payload.
 //!
-//! Not modelled: truncations that a power failure undoes, since journalling file systems order them before later writes.
+//! A simulated power failure never undoes a truncation, because journaling file systems order truncations before later writes.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::time::Timestamp;
 
-/// The size at which a new block begins.
+/// The block size at which a new block is started.
 const BLOCK_BYTES: u64 = 64 * 1024;
 
 #[derive(Clone, Debug, Default)]
@@ -23,15 +23,15 @@ pub(super) struct DiskFile {
     blocks: Vec<Arc<Block>>,
     length: u64,
     synced: u64,
-    /// The ranges that a failed sync has marked as clean, in order.
+    /// The byte ranges that a failed sync marked as clean, in ascending order.
     falsely_clean: Vec<Range<u64>>,
-    /// What had been written where faults have changed or dropped bytes since the last power failure, the oldest first.
+    /// The original contents of the ranges that faults have changed or dropped since the last power failure, oldest first.
     overwritten: Vec<(u64, Bytes)>,
-    /// The time of the last write, by the wall clock of the server.
+    /// The time of the last write, according to the server's wall clock.
     pub(super) modified: Timestamp,
 }
 
-/// Chunks as they were appended, each with its position in the file.
+/// A group of appended chunks, each stored with its position in the file.
 #[derive(Clone, Debug, Default)]
 struct Block {
     chunks: Vec<(u64, Bytes)>,
@@ -48,7 +48,7 @@ impl DiskFile {
         self.length
     }
 
-    /// The number of bytes at the end that are not synced.
+    /// Returns the number of unsynced bytes at the end of the file.
     pub(super) fn unsynced(&self) -> u64 {
         self.length - self.synced
     }
@@ -56,11 +56,12 @@ impl DiskFile {
     /// Appends a chunk and returns its position.
     pub(super) fn append(&mut self, bytes: Bytes) -> u64 {
         let at = self.length;
-        // An empty chunk would have the position of the next one, and chunks are found by their positions.
+        // Do not store an empty chunk, because chunks are looked up by position and it would share its position with the next
+        // chunk.
         if bytes.is_empty() {
             return at;
         }
-        self.overwritten.retain(|(lost, _)| *lost < at); // a failed sync had dropped this part, and it is written again
+        self.overwritten.retain(|(lost, _)| *lost < at); // This write replaces data that a failed sync dropped.
         self.length += bytes.len() as u64;
         match self.blocks.last_mut() {
             Some(block) if at - block.start() < BLOCK_BYTES => Arc::make_mut(block).chunks.push((at, bytes)),
@@ -69,7 +70,7 @@ impl DiskFile {
         at
     }
 
-    /// Reads `count` bytes from `at`. `None` when the file ends before.
+    /// Reads `count` bytes starting at position `at`. Returns `None` if the range extends past the end of the file.
     pub(super) fn read(&self, at: u64, count: u64) -> Option<Bytes> {
         if at.checked_add(count)? > self.length {
             return None;
@@ -77,7 +78,7 @@ impl DiskFile {
         if count == 0 {
             return Some(Bytes::new());
         }
-        // Followers and consumers read what was appended last, so that is tried before a search.
+        // Followers and consumers usually read the most recent data, so try the last chunk before searching.
         if let Some((start, last)) = self.blocks.last().and_then(|block| block.chunks.last()).filter(|(start, _)| *start <= at) {
             let skip = usize::try_from(at - start).ok()?;
             return Some(last.slice(skip..skip + usize::try_from(count).ok()?));
@@ -119,21 +120,22 @@ impl DiskFile {
         if let Some(last) = self.falsely_clean.last_mut() {
             last.end = last.end.min(to);
         }
-        // What the server has cut off is not restored.
+        // Data that the server itself truncated must never be restored.
         self.overwritten.retain(|(at, _)| *at < to);
         for (at, bytes) in &mut self.overwritten {
             bytes.truncate(to_index(to - *at));
         }
     }
 
-    /// Writes the dirty pages to the device. Those that an earlier failed sync has marked as clean are not among them.
+    /// Writes the dirty pages to the device. Pages that an earlier failed sync marked as clean are not written.
     pub(super) fn sync(&mut self) {
         self.synced = self.length;
     }
 
-    /// A sync fails. The page cache drops the unsynced pages, or keeps them and marks them as clean.
+    /// Simulates a failed sync, in which the page cache either drops the unsynced pages or keeps them and marks them as clean.
     ///
-    /// Source: Rebello et al., "Can Applications Recover from fsync Failures?" (2020): Btrfs drops, ext4 and XFS keep.
+    /// Btrfs drops the pages, whereas ext4 and XFS keep them. See Rebello et al., "Can Applications Recover from fsync Failures?"
+    /// (2020).
     pub(super) fn fail_sync(&mut self, drops: bool) {
         if drops {
             let dropped = self.read(self.synced, self.unsynced()).unwrap_or_default();
@@ -141,12 +143,12 @@ impl DiskFile {
             self.overwritten.extend((!dropped.is_empty()).then_some((self.synced, dropped)));
         } else if self.synced < self.length {
             self.falsely_clean.push(self.synced..self.length);
-            // The pages count as clean, so no later sync writes them.
+            // The pages are now marked as clean, so no later sync will write them.
             self.synced = self.length;
         }
     }
 
-    /// The ranges that a power failure may lose, in order.
+    /// Returns the byte ranges that a power failure could lose, in ascending order.
     pub(super) fn not_durable(&self) -> Vec<Range<u64>> {
         let tail = (self.synced < self.length).then_some(self.synced..self.length);
         self.falsely_clean.iter().cloned().chain(tail).collect()
@@ -156,28 +158,28 @@ impl DiskFile {
         self.synced == self.length && self.falsely_clean.is_empty()
     }
 
-    /// Makes the changes of faults permanent.
+    /// Makes any corruption caused by faults permanent.
     pub(super) fn accept_faults(&mut self) {
         self.overwritten.clear();
     }
 
-    /// Whether no fault has changed written data since the last power failure.
+    /// Returns `true` if no fault has altered the file's data since the last power failure.
     pub(super) fn is_sound(&self) -> bool {
         self.overwritten.is_empty()
     }
 
-    /// Keeps the first `kept` of the unsynced bytes, except for the range `torn`. Lost ranges before the end read as zeros. Returns
-    /// the number of lost bytes.
+    /// Simulates a power failure that keeps the first `kept` unsynced bytes, except for the range `torn`. Lost ranges in the middle
+    /// of the file read as zeros. Returns the number of bytes lost.
     pub(super) fn lose_power(&mut self, kept: u64, torn: Option<Range<u64>>) -> u64 {
         let before = self.length;
         let synced = self.synced;
         self.truncate(synced.saturating_add(kept).min(before));
         let mut lost = before - self.length;
         self.sync();
-        // The sector may begin with synced bytes, which are on the device.
+        // The torn sector may begin with synced bytes, which are already on the device and are not lost.
         let torn = torn.map(|torn| torn.start.max(synced)..torn.end.min(self.length)).filter(|torn| torn.start < torn.end);
         let falsely_clean = std::mem::take(&mut self.falsely_clean);
-        // From the end, so that several lost ranges at the end all shorten the file.
+        // Iterate in reverse, so that consecutive lost ranges at the end of the file each shorten the file.
         for gone in falsely_clean.into_iter().chain(torn).rev() {
             lost += gone.end - gone.start;
             if gone.end == self.length {
@@ -189,7 +191,7 @@ impl DiskFile {
         lost
     }
 
-    /// Overwrites bytes and remembers what had been written.
+    /// Overwrites bytes and saves the original contents so that they can be restored.
     pub(super) fn corrupt(&mut self, at: u64, bytes: &[u8]) {
         let count = (bytes.len() as u64).min(self.length.saturating_sub(at));
         let written = self.read(at, count).unwrap_or_default();
@@ -197,14 +199,14 @@ impl DiskFile {
         self.note_lost(at, written);
     }
 
-    /// Remembers what should be at `at`.
+    /// Saves the bytes that should be at position `at`, so that they can be restored.
     pub(super) fn note_lost(&mut self, at: u64, written: Bytes) {
         self.overwritten.push((at, written));
     }
 
-    /// Undoes the changes of faults since the last power failure, and makes all bytes durable.
+    /// Undoes all changes that faults have made since the last power failure, and makes the whole file durable.
     pub(super) fn make_whole(&mut self) {
-        // The newest change first, since several faults may have changed the same bytes.
+        // Undo the newest change first, because several faults may have changed the same bytes.
         for (at, written) in std::mem::take(&mut self.overwritten).into_iter().rev() {
             if at == self.length {
                 self.append(written);
@@ -216,7 +218,7 @@ impl DiskFile {
         self.sync();
     }
 
-    /// Overwrites bytes. Ignores those behind the end of the file.
+    /// Overwrites existing bytes, ignoring any bytes past the end of the file.
     pub(super) fn overwrite(&mut self, at: u64, bytes: &[u8]) {
         let end = at.saturating_add(bytes.len() as u64);
         let first = self.blocks.partition_point(|block| block.start() <= at).saturating_sub(1);
@@ -237,7 +239,7 @@ impl DiskFile {
         }
     }
 
-    /// The chunks from the one with position `at`.
+    /// Returns an iterator over the chunks, starting with the chunk that contains position `at`.
     fn chunks_from(&self, at: u64) -> impl Iterator<Item = (u64, &Bytes)> {
         let block = self.blocks.partition_point(|block| block.start() <= at).saturating_sub(1);
         let chunks = self.blocks.iter().skip(block).flat_map(|block| block.chunks.iter());
@@ -257,7 +259,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        // Always the same random inputs.
+        // Use a fixed seed so that the test is reproducible.
         #![proptest_config(proptest::test_runner::Config {
             rng_seed: proptest::test_runner::RngSeed::Fixed(1),
             failure_persistence: None,

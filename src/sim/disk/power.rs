@@ -1,4 +1,6 @@
-//! Power failures: each file keeps its synced prefix and a part of the rest, each folder a first part of its unsynced operations.
+//! Simulates power failures.
+//!
+//! Each file keeps its synced prefix and some of its unsynced bytes. Each directory keeps a prefix of its unsynced operations.
 
 use std::sync::Arc;
 
@@ -6,31 +8,32 @@ use super::entries::{Entries, Operation};
 use super::{FolderOperation, SECTOR_BYTES, SimDisk};
 use crate::files::{FilePath, Folder};
 
-/// The bytes of a file that a power failure lost.
+/// The number of bytes that a file lost in a power failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub file: FilePath,
     pub bytes: u64,
 }
 
-/// Decides what survives a power failure. The world makes each decision a named choice; tests decide themselves.
+/// Decides which unsynced data survives a power failure. The simulator makes each decision a named random choice, whereas tests
+/// supply fixed decisions.
 pub trait PowerLuck {
-    /// Whether the next unsynced operation on the folders of a log directory survives; `folder` is its folder.
+    /// Returns whether the next unsynced operation in a log directory survives. `folder` is the affected subdirectory.
     fn folder_survives(&mut self, folder: Folder) -> bool;
-    /// Whether the next unsynced operation on the entries of a folder survives; `file` is its entry.
+    /// Returns whether the next unsynced operation on a directory entry survives. `file` is the affected entry.
     fn entry_survives(&mut self, file: FilePath) -> bool;
-    /// How many of the `unsynced` bytes at the end of a file survive.
+    /// Returns how many of the `unsynced` bytes at the end of a file survive.
     fn bytes_kept(&mut self, file: FilePath, unsynced: u64) -> u64;
-    /// Which of the `sectors` with surviving unsynced bytes is missing all the same; `None`: none is.
+    /// Chooses one of the `sectors` surviving unsynced sectors to lose anyway, or returns `None` to keep them all.
     fn torn_sector(&mut self, file: FilePath, sectors: u64) -> Option<u64>;
 }
 
 impl SimDisk {
-    /// Returns what was lost, in the order of the files. All that survives is durable.
+    /// Simulates a power failure and returns the lost data in file order. All surviving data becomes durable.
     pub fn lose_power(&mut self, luck: &mut dyn PowerLuck) -> Vec<Loss> {
         let mut losses = Vec::new();
         let operations = std::mem::take(&mut self.unsynced);
-        // File systems journal these operations in order: nothing after the first lost one survives.
+        // File systems journal these operations in order, so once one operation is lost, all later operations are lost too.
         let surviving = operations.iter().take_while(|operation| luck.folder_survives(operation.subject())).count();
         for operation in operations.into_iter().skip(surviving).rev() {
             self.undo(operation, &mut losses);
@@ -45,8 +48,8 @@ impl SimDisk {
         losses
     }
 
-    /// Undoes an operation on a folder. The journal keeps the order, so operations in the folder after its rename are undone as
-    /// well.
+    /// Undoes the creation or rename of a directory. Because the journal is ordered, undoing a rename also undoes the later
+    /// operations inside that directory.
     fn undo(&mut self, operation: FolderOperation, losses: &mut Vec<Loss>) {
         let Some(mut entries) = self.folders.remove(&operation.subject()) else { return };
         match operation {
@@ -74,14 +77,14 @@ fn lose_unsynced(folder: Folder, entries: &mut Entries, luck: &mut dyn PowerLuck
         losses.push(Loss { file, bytes: entries.undo(operation) });
     }
     for (name, file) in &mut entries.files {
-        // What faults did before a power failure is final: `make_whole` restores only later changes.
+        // A power failure makes earlier corruption permanent, so `make_whole` restores only later changes.
         file.accept_faults();
         if file.is_durable() {
             continue;
         }
         let (path, unsynced, synced) = (folder.file(*name), file.unsynced(), file.length() - file.unsynced());
         let kept = if unsynced > 0 { luck.bytes_kept(path, unsynced).min(unsynced) } else { 0 };
-        // The first of these sectors may begin with synced bytes. `File::lose_power` keeps them.
+        // The first unsynced sector may begin with synced bytes, which `DiskFile::lose_power` preserves.
         let first = synced / SECTOR_BYTES;
         let sectors = (synced + kept).div_ceil(SECTOR_BYTES) - first;
         let torn = if kept > 0 { luck.torn_sector(path, sectors) } else { None };

@@ -1,4 +1,4 @@
-//! Appends and reads that a rule has struck, and the restoration of a disk as it would be without faults.
+//! The behavior of appends and reads under a disk fault, and the logic that undoes the effects of those faults.
 
 use std::sync::Arc;
 
@@ -11,8 +11,8 @@ use crate::event::DiskFault;
 use crate::files::FilePath;
 
 impl SimDisk {
-    /// Restores all that was written and makes it durable. What a power failure has lost, and writes that returned an error, stay
-    /// lost.
+    /// Restores all successfully written data and makes it durable. Data lost in a power failure or in a write that returned an
+    /// error is not restored.
     pub fn make_whole(&mut self) {
         self.unsynced.clear();
         for entries in self.folders.values_mut() {
@@ -35,7 +35,7 @@ impl SimDisk {
             }
             DiskFault::MisdirectedWrite if bytes.is_empty() => self.put(file, bytes.clone()),
             DiskFault::MisdirectedWrite => {
-                // The file has its new length, but the device has written the bytes elsewhere. So readers find zeros here.
+                // The file grows to its new length, but the device writes the bytes elsewhere, so reads of this range return zeros.
                 let at = self.put(file, Bytes::from(vec![0; bytes.len()]))?;
                 self.file_mut(file)?.note_lost(at, bytes.clone());
                 self.faults.note(file, strike, Some(at));
@@ -49,7 +49,8 @@ impl SimDisk {
             | DiskFault::ShortRead
             | DiskFault::BitRot
             | DiskFault::Stalled => {
-                // Of these only a failed write strikes an append, see `can_strike`. A first part of its bytes may be in the file.
+                // Of these faults, only a failed write can affect an append (see `can_strike`). The write may leave a prefix of its
+                // bytes in the file.
                 let there = usize::try_from(strike.draw(0, (bytes.len() as u64).saturating_sub(1))).unwrap_or(0);
                 self.faults.note(file, strike, None);
                 self.put(file, bytes.slice(..there))?;
@@ -58,11 +59,11 @@ impl SimDisk {
         }
     }
 
-    /// Writes bytes that were meant for one file over a random sector of any file in the same log directory.
+    /// Writes the bytes intended for one file at a random sector of a random file in the same log directory.
     fn misdirect(&mut self, meant: FilePath, bytes: &Bytes, strike: Strike) {
         let mut files: Vec<FilePath> = Vec::new();
         for (folder, entries) in &self.folders {
-            // Every log directory is a device of its own.
+            // Each log directory is a separate device.
             let beside = folder.directory() == meant.folder.directory();
             let here = entries.files.iter().filter(|(_, file)| beside && file.length() > 0);
             files.extend(here.map(|(name, _)| folder.file(*name)));
@@ -76,7 +77,7 @@ impl SimDisk {
         self.faults.note(victim, strike, Some(at));
     }
 
-    /// With bit rot the bit stays flipped for later reads.
+    /// Performs a read that is affected by a fault. A bit flipped by bit rot stays flipped for later reads.
     pub(super) fn read_struck(&mut self, file: FilePath, at: u64, count: u64, strike: Strike) -> Result<Bytes, StorageError> {
         let short = StorageError::ShortRead { file: file.to_string(), at, wanted: count };
         if strike.fault != DiskFault::BitRot {

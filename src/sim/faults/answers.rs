@@ -1,13 +1,15 @@
-//! Faults of answers: a broker refuses the request of a client, closes the connection instead of its answer, or answers late.
+//! Response faults, which make a broker reject a client's request, disconnect instead of responding, or respond late.
 //!
-//! What happens to a call is decided when its server reads the request, so calls count in the order in which they are served. A refused
-//! request does not reach the machine. The answer to any other is harmed where it leaves the server.
+//! The outcome of a call is decided when the server reads the request, so calls are counted in the order in which they are served.
+//! A rejected request never reaches the broker's state machine. Any other request is processed normally, and the fault is applied
+//! when the response leaves the server.
 //!
-//! Each fault strikes: delays add up, and of two faults that would end a call the second one waits for the next call.
+//! Overlapping response faults all take effect. Delays are added together. If two faults would both reject or drop the same call,
+//! the second fault applies to the next call instead.
 //!
-//! A client outside may make one call with several requests of the model, or with none, see [`World::begin_call`].
+//! A single call from an external client can map to several simulated requests or to none (see [`World::begin_call`]).
 //!
-//! Invariant: only while there is such a fault, or a call that one has struck, does this part hold anything.
+//! Invariant: this module holds state only while a response fault is active or an affected call is still in progress.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -24,16 +26,16 @@ use crate::sim::roles::Roles;
 use crate::sim::world::World;
 use crate::time::{Duration, Trail};
 
-/// The faults in force, and the calls that they have struck.
+/// The active response faults and the calls that they affect.
 #[derive(Clone, Debug, Default)]
 pub(in crate::sim) struct AnswerFaults {
-    /// In the order in which they struck.
+    /// The active response faults, in the order in which they were injected.
     rules: Vec<AnswerRule>,
-    /// The calls that are being served and will be harmed.
+    /// The in-progress calls whose responses will be affected.
     struck: SortedMap<ConnectionNumber, CallHarm>,
-    /// The answers that leave later, with their servers.
+    /// The delayed responses, each with the server that will send it.
     late: SortedMap<ConnectionNumber, (ProcessIndex, Outgoing)>,
-    /// The calls of several requests, or of none.
+    /// The external calls that map to several simulated requests or to none.
     calls: SortedMap<ConnectionNumber, CallInParts>,
 }
 
@@ -41,13 +43,13 @@ pub(in crate::sim) struct AnswerFaults {
 struct AnswerRule {
     fault: FaultIndex,
     spec: AnswerSpec,
-    /// The calls so far that it is about.
+    /// The number of matching calls seen so far.
     calls: u32,
-    /// How many more it harms; `None`: all.
+    /// The remaining number of calls to affect, or `None` for no limit.
     left: Option<u32>,
 }
 
-/// What happens to one call.
+/// The faults to apply to one call.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct CallHarm {
     delays: Vec<(FaultIndex, Duration)>,
@@ -57,15 +59,15 @@ struct CallHarm {
 
 #[derive(Clone, Debug)]
 struct CallInParts {
-    /// Kafka's number of the API that the client has called.
+    /// The Kafka API key that the client called.
     api: u8,
-    /// Its first request has come, so it is decided what happens to the call.
+    /// Whether the call's first request has arrived, at which point the call's outcome is decided.
     is_decided: bool,
-    /// The next answer stands for that of the call.
+    /// Whether the next response represents the response to the whole call.
     is_ending: bool,
 }
 
-/// What a fault looks at.
+/// The properties of a call that a response fault matches against.
 struct Call<'c> {
     api: u8,
     client: &'c str,
@@ -74,7 +76,7 @@ struct Call<'c> {
 }
 
 impl Call<'_> {
-    /// Whether it names a topic, or one partition as `orders-0`.
+    /// Returns whether the request refers to the given topic, or to the given partition in the form `orders-0`.
     fn names(&self, text: &str) -> bool {
         let topic = self.roles.partition_named(text, PartitionIndex(0)).map(|first| first.topic);
         let partition = text.rsplit_once('-').and_then(|(topic, number)| {
@@ -107,7 +109,7 @@ impl AnswerFaults {
         self.rules.retain(|rule| rule.fault != fault);
     }
 
-    /// Whether a fault is in force, or a call that one has struck is not over.
+    /// Returns whether a response fault is active or an affected call is still in progress.
     pub(in crate::sim) fn is_active(&self) -> bool {
         !(self.rules.is_empty() && self.struck.is_empty() && self.late.is_empty() && self.calls.is_empty())
     }
@@ -116,17 +118,17 @@ impl AnswerFaults {
         !self.late.is_empty()
     }
 
-    /// A client outside begins a call in parts.
+    /// Starts tracking a multi-request call from an external client.
     pub(in crate::sim) fn begin_call(&mut self, connection: ConnectionNumber, api: u8) {
         if self.is_active() {
             self.calls.insert(connection, CallInParts { api, is_decided: false, is_ending: false });
         }
     }
 
-    /// The answer to that call is ready. Returns whether a fault may harm it.
+    /// Marks a multi-request call as ready to respond. Returns whether a fault may affect the response.
     pub(in crate::sim) fn end_call(&mut self, connection: ConnectionNumber) -> bool {
         let is_struck = self.struck.get_mut(&connection).is_some_and(|harm| {
-            // It has had its effect.
+            // The rejection has already been applied.
             harm.refusal = None;
             *harm != CallHarm::default()
         });
@@ -142,12 +144,13 @@ impl AnswerFaults {
         false
     }
 
-    /// A client has closed a connection, and will not end its call.
+    /// Stops tracking a call that will never finish because the client closed the connection.
     pub(in crate::sim) fn forget_call(&mut self, connection: ConnectionNumber) {
         self.calls.remove(&connection);
     }
 
-    /// A server has ended, and with it the connections that are `over`. Returns its late answers, which will never leave.
+    /// Discards the state of a terminated server and of the connections that match `is_over`. Returns the server's delayed
+    /// responses, which will never be sent.
     fn end_server(&mut self, server: ProcessIndex, is_over: impl Fn(ConnectionNumber) -> bool) -> Vec<Outgoing> {
         self.struck.retain(|number, _| !is_over(*number));
         self.calls.retain(|number, _| !is_over(*number));
@@ -157,7 +160,7 @@ impl AnswerFaults {
         unsent.into_iter().map(|(_, (_, outgoing))| outgoing).collect()
     }
 
-    /// What happens to a call. Each fault counts it.
+    /// Decides which faults apply to a call. Every matching fault counts the call.
     fn decide(&mut self, call: &Call<'_>) -> CallHarm {
         let mut harm = CallHarm::default();
         for rule in self.rules.iter_mut().filter(|rule| rule.means(call)) {
@@ -179,10 +182,11 @@ impl AnswerFaults {
 }
 
 impl World {
-    /// A server reads a request. Returns whether a fault refuses it: its client then has the answer, and the machine does not get it.
+    /// Returns whether a response fault rejects a request that the server has just read. If so, the error response has been sent
+    /// and the state machine must not receive the request.
     pub(in crate::sim) fn refuses(&mut self, server: ProcessIndex, request: &Request, reply_to: ReplyTo, delivered: Step) -> bool {
         let ReplyTo { client, connection, purpose, correlation, origin } = reply_to;
-        // Without an answer there is nothing to harm. And brokers have the faults of links.
+        // Response faults apply only to client requests that expect a response. Traffic between brokers is covered by link faults.
         if !matches!(client, ProcessId::Client(_)) || !wants_answer(request) {
             return false;
         }
@@ -213,7 +217,7 @@ impl World {
         true
     }
 
-    /// A message leaves a process. Returns it, unless it is an answer that a fault drops or holds back.
+    /// Applies response faults to an outgoing message. Returns the message unless a fault drops or delays it.
     pub(in crate::sim) fn harm_answer(&mut self, server: ProcessIndex, outgoing: Outgoing) -> Option<Outgoing> {
         let Payload::Response { reply_to: ReplyTo { connection, .. }, .. } = outgoing.payload else { return Some(outgoing) };
         let faults = &mut self.network.answers;
@@ -222,7 +226,7 @@ impl World {
         }
         faults.calls.remove(&connection);
         let harm = faults.struck.remove(&connection).unwrap_or_default();
-        // Its client may have closed it since its request.
+        // The client may have closed the connection after sending the request.
         if harm == CallHarm::default() || !self.network.get(connection).is_some_and(|known| known.is_open) {
             return Some(outgoing);
         }
@@ -239,7 +243,7 @@ impl World {
         }
         if wait > Duration::ZERO {
             let faults = &mut self.network.answers;
-            // What ends the call comes after the wait.
+            // If the response is both delayed and dropped, drop it after the delay.
             if harm.drop.is_some() {
                 faults.struck.insert(connection, CallHarm { drop: harm.drop, ..CallHarm::default() });
             }
@@ -256,13 +260,13 @@ impl World {
         None
     }
 
-    /// A late answer leaves its server.
+    /// Sends a response whose injected delay has expired.
     pub(in crate::sim) fn send_late_answer(&mut self, connection: ConnectionNumber) {
         let late = self.network.answers.late.remove(&connection);
         let Some((server, outgoing)) = late else { return };
         let slot = &mut self.slots[server];
         if slot.pauses > 0 {
-            // As all that a paused process has not sent yet. `resume` goes on with it.
+            // A paused process cannot send, so queue the response with its other pending effects until `resume` runs.
             slot.is_busy = true;
             slot.pending_effects.push(Effect::Send(outgoing));
             return;
@@ -271,7 +275,7 @@ impl World {
         self.take_waiting_input(server);
     }
 
-    /// A server has ended: its late answers will never leave.
+    /// Drops the delayed responses of a server that has terminated.
     pub(in crate::sim) fn drop_late_answers(&mut self, server: ProcessIndex) {
         let mut faults = std::mem::take(&mut self.network.answers);
         let unsent = faults.end_server(server, |number| self.network.get(number).is_none_or(|known| known.server == server));

@@ -1,6 +1,7 @@
-//! Faults of disks: the rules that make calls fail, what the rules have struck, and files that are lost while their server is down.
+//! Injects disk faults, reports the affected disk calls, and deletes files while a server is down.
 //!
-//! Invariant: each call that a rule struck is an event of the turn that made the call, and counts for the rule's fault.
+//! Invariant: each affected disk call produces an event in the turn that made the call, and counts toward the impact of the
+//! corresponding fault.
 
 use std::sync::Arc;
 
@@ -17,20 +18,20 @@ use crate::sim::roles::Roles;
 use crate::sim::world::World;
 use crate::time::{Duration, Trail};
 
-/// How a disk fails.
+/// The parameters of a disk fault.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::sim) struct DiskFaultSpec<'a> {
     pub kind: DiskFault,
-    /// The files whose calls fail; `None`: all of them.
+    /// The files to affect, or `None` for all files.
     pub file: Option<&'a FileSpec>,
-    /// How many calls fail; `None`: all until the fault ends.
+    /// The number of calls to affect, or `None` to affect every call until the fault ends.
     pub times: Option<u32>,
-    /// The additional time that a stalled call takes.
+    /// The extra latency of a stalled call.
     pub stall: Duration,
 }
 
 impl World {
-    /// Adds a rule to a disk. Does nothing when the rule is for a partition that does not exist yet.
+    /// Adds a fault rule to a disk. Does nothing if the rule targets a partition that does not exist yet.
     pub(in crate::sim) fn begin_disk_fault(&mut self, id: FaultIndex, index: ProcessIndex, spec: DiskFaultSpec<'_>) {
         let only = match spec.file.map(|file| rule_scope(&self.roles, file)) {
             None => None,
@@ -40,7 +41,8 @@ impl World {
         let subject = Subject::of(self.id(index)).about(spec.kind as u64);
         let odds = Odds::Range { low: 0, high: u64::MAX, quiet: 0 };
         let luck = self.choices.choose(ChoiceKind::DiskFault, subject, odds);
-        // The bounds of random faults need to know what this disk may lose before the fault strikes a call.
+        // Record the worst-case loss now, because the limits on random faults must account for it before the fault affects any
+        // call.
         if is_random(id) {
             let worst_loss = self.bounds().worst_loss(index, spec.kind);
             self.slots[index].disk_fault = Some(RandomDiskFault { fault: id, worst_loss });
@@ -55,7 +57,7 @@ impl World {
         Arc::make_mut(&mut slot.disk).remove_rule(id);
     }
 
-    /// Emits an event for each call that a rule has struck since the last time.
+    /// Emits an event for each unreported disk call that a fault has affected.
     pub(in crate::sim) fn report_disk_faults(&mut self, index: ProcessIndex, trail: Trail) {
         if !self.slots[index].disk.has_faulted() {
             return;
@@ -71,7 +73,7 @@ impl World {
         }
     }
 
-    /// Removes files from the disk of a server that is down. (A server that is up holds them open.)
+    /// Deletes files from the disk of a server that is down. A running server is unaffected, because it holds its files open.
     pub(in crate::sim) fn lose_files(&mut self, fault: FaultIndex, index: ProcessIndex, spec: &FileSpec, trail: Trail) {
         if self.slots[index].is_up {
             return;

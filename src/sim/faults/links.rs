@@ -1,5 +1,7 @@
-//! The faults of links: cut, loss, delay and duplication. Any number may overlap. All that match a message apply to it, and the
-//! first that drops it is named in the event.
+//! Link faults: network partitions, packet loss, delays and duplication.
+//!
+//! Any number of link faults can overlap, and every matching fault applies to a message. If a message is dropped, the event
+//! identifies the first fault that dropped it.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedSet;
@@ -12,43 +14,43 @@ use crate::time::Duration;
 #[derive(Clone, Debug)]
 pub(in crate::sim) struct LinkFault {
     pub fault: FaultIndex,
-    /// The senders.
+    /// The sending processes.
     pub from: SortedSet<ProcessIndex>,
-    /// The receivers.
+    /// The receiving processes.
     pub to: SortedSet<ProcessIndex>,
-    /// Whether it applies to messages from `to` to `from` as well.
+    /// Whether the fault also applies in the reverse direction.
     pub is_both_ways: bool,
-    /// The messages that it applies to; `None`: all.
+    /// The type of message that the fault applies to, or `None` for all messages.
     pub only: Option<MessageSpec>,
     pub effect: LinkEffect,
 }
 
-/// What happens to the messages of a link.
+/// The effect of a link fault on messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::sim) enum LinkEffect {
     Cut,
-    /// How many in a million are lost.
+    /// Loses messages with the given probability, in parts per million.
     Loss(u32),
-    /// By the first time, and for each message by another one up to the second.
+    /// Delays each message by the first duration, plus random jitter of up to the second duration.
     Delay(Duration, Duration),
-    /// How many requests in a million arrive twice.
+    /// Duplicates requests with the given probability, in parts per million.
     Duplicate(u32),
 }
 
-/// The link faults in force. Clones of a world share them.
+/// The active link faults, which are shared between clones of the simulation.
 #[derive(Clone, Debug, Default)]
 pub(in crate::sim) struct LinkFaults(Arc<Vec<LinkFault>>);
 
-/// What the faults in force do to one message, besides cuts.
+/// The combined effect of the active link faults on one message, excluding network partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::sim) struct MessageFaults {
-    /// The fault with the highest probability of loss, and that in parts per million.
+    /// The fault with the highest loss probability, and that probability in parts per million.
     pub loss: Option<(FaultIndex, u32)>,
-    /// The first fault that delays it, and the sum of all delays.
+    /// The first fault that delays the message, and the sum of all delays.
     pub delay: Option<(FaultIndex, Duration)>,
-    /// How much longer the delay may be.
+    /// The maximum random delay to add on top of `delay`.
     pub jitter: Duration,
-    /// The fault with the highest probability of duplication, and that in parts per million.
+    /// The fault with the highest duplication probability, and that probability in parts per million.
     pub duplicate: Option<(FaultIndex, u32)>,
 }
 
@@ -58,7 +60,7 @@ impl LinkFault {
         is_along || (self.is_both_ways && self.from.contains(&to) && self.to.contains(&from))
     }
 
-    /// Every link that it applies to, as sender and receiver, in order.
+    /// Returns every affected link as a sorted set of (sender, receiver) pairs.
     pub(in crate::sim) fn links(&self) -> SortedSet<(ProcessIndex, ProcessIndex)> {
         let pairs = self.from.iter().flat_map(|from| self.to.iter().map(|to| (*from, *to))).filter(|(from, to)| from != to);
         pairs.flat_map(|(from, to)| [Some((from, to)), self.is_both_ways.then_some((to, from))]).flatten().collect()
@@ -70,28 +72,29 @@ impl LinkFaults {
         Arc::make_mut(&mut self.0).push(link_fault);
     }
 
-    /// Ends what a fault does to links, and returns it.
+    /// Removes and returns the link fault with the given index.
     pub(in crate::sim) fn end(&mut self, fault: FaultIndex) -> Option<LinkFault> {
         let index = self.0.iter().position(|link_fault| link_fault.fault == fault)?;
         Some(Arc::make_mut(&mut self.0).remove(index))
     }
 
-    /// The fault that cuts a link.
+    /// Returns the fault that blocks all traffic from `from` to `to`, if any.
     pub(in crate::sim) fn cut(&self, from: ProcessIndex, to: ProcessIndex) -> Option<FaultIndex> {
         self.0.iter().find(|other| other.effect == LinkEffect::Cut && other.holds(from, to)).map(|cut| cut.fault)
     }
 
-    /// What faults do to a message on a link that is not cut. `message` is `None` for a reset.
+    /// Returns the combined effect of the active faults on a message whose link is not partitioned. `message` is `None` for a
+    /// connection reset.
     #[inline]
     pub(in crate::sim) fn for_message(&self, from: ProcessIndex, to: ProcessIndex, message: Option<MessageSpec>) -> MessageFaults {
         let mut faults = MessageFaults::default();
         for LinkFault { fault, effect, only, .. } in self.0.iter().filter(|link_fault| link_fault.holds(from, to)) {
-            // A reset belongs to no API, so a fault for one kind of message does not apply to it.
+            // A connection reset has no API key, so faults for a specific message type do not apply to it.
             if only.is_some() && *only != message {
                 continue;
             }
-            // One draw decides about the message, and its event names one fault. So probabilities are not added: the highest
-            // counts, and of equal ones the first.
+            // A single random choice decides the message's fate, and the event identifies a single fault. The highest probability
+            // therefore wins instead of the probabilities being added, and ties go to the first fault.
             let likelier = |old: Option<(FaultIndex, u32)>, ppm| old.filter(|(_, old)| *old >= ppm).or(Some((*fault, ppm)));
             match *effect {
                 LinkEffect::Cut => {}

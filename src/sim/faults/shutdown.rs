@@ -1,10 +1,12 @@
 //! Controlled shutdowns and rolling restarts.
 //!
-//! A process gets a request to shut down (SIGTERM), and is started again some time after it has ended. A rolling restart does so
-//! with one server after the other, as operators do: the next one follows when the one before serves again. A broker must be
-//! unfenced and in every ISR that it belongs to, a controller must take part in the quorum.
+//! In a controlled shutdown, a process receives a shutdown request (SIGTERM) and is restarted some time after it exits. A rolling
+//! restart shuts down one server at a time and waits for each server to recover before moving on, as an operator would. A broker
+//! has recovered when it is unfenced and back in the ISR of all its partitions. A controller has recovered when it has rejoined the
+//! quorum.
 //!
-//! Invariant: a fault requests at most one shutdown of an incarnation. A process that crashes instead counts as shut down.
+//! Invariant: a fault requests at most one shutdown per incarnation. A process that crashes before completing its shutdown counts
+//! as shut down.
 
 use std::collections::VecDeque;
 
@@ -17,19 +19,19 @@ use crate::sim::setup::Setup;
 use crate::sim::world::World;
 use crate::time::{Duration, Trail};
 
-/// How often a rolling restart checks whether it can go on.
+/// The interval at which a rolling restart checks whether it can proceed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct RollingRestart {
     remaining: VecDeque<ProcessIndex>,
-    /// The server that is shut down now, in the incarnation that got the request.
+    /// The incarnation that received the current shutdown request.
     current: Option<Instance>,
-    /// The pause between two servers.
+    /// The pause between restarting one server and shutting down the next server.
     between: Duration,
 }
 
-/// What a rolling restart does next.
+/// The next action of a rolling restart.
 enum RollingStep {
     ShutDown(ProcessIndex),
     Start(ProcessIndex),
@@ -49,11 +51,11 @@ impl RollingRestart {
             return RollingStep::ShutDown(index);
         };
         let slot = &slots[server.index];
-        // The incarnation that got the request is still the newest: it is shutting down, or down.
+        // The server has not restarted yet, so it is either still shutting down or already down.
         if slots.is_current(server) {
             return if slot.is_up { RollingStep::Wait(CHECK_INTERVAL) } else { RollingStep::Start(server.index) };
         }
-        // It runs again, but the next server waits until this one serves: with two down at once partitions could be unavailable.
+        // Wait for the restarted server to recover, because having two servers down at once could make partitions unavailable.
         if !is_back(slot) {
             return RollingStep::Wait(CHECK_INTERVAL);
         }
@@ -62,7 +64,7 @@ impl RollingRestart {
     }
 }
 
-/// Whether a restarted server serves again in all of its roles.
+/// Returns whether a restarted server has recovered in all of its roles.
 fn is_back(slot: &Slot, setup: &Setup, roles: &Roles) -> bool {
     let is_controller_back = slot.is_in_quorum || !setup.controllers.contains(&slot.id);
     let is_broker_back = match slot.id {
@@ -83,7 +85,7 @@ impl World {
         self.deliver_after_faults(index, PendingInput::ShutDown(requested));
     }
 
-    /// Schedules the restart of a process that has ended, if a fault had requested its shutdown.
+    /// Schedules the restart of a terminated process if a fault requested its shutdown.
     pub(in crate::sim) fn schedule_restart(&mut self, index: ProcessIndex) {
         for fault in std::mem::take(&mut self.slots[index].shutdown_faults) {
             if let Some(lasts) = self.faults[fault].spec.lasts {
@@ -92,14 +94,14 @@ impl World {
         }
     }
 
-    /// Restarts a process after its controlled shutdown. The fault ends with the last of its victims.
+    /// Restarts a process after a controlled shutdown. The fault ends when all of its targets have restarted.
     pub(in crate::sim) fn restart_after_shutdown(&mut self, fault: FaultIndex, index: ProcessIndex) {
         let Some(victim) = self.faults[fault].victims.iter().copied().find(|victim| victim.index == index) else { return };
-        // During its shutdown the broker may have crashed and lost data.
+        // The broker may have crashed and lost data during its shutdown.
         if is_random(fault) && !self.may_restart(fault, Some(victim)) {
             return self.schedule_fault(self.now.plus(crate::sim::chaos::RETRY_INTERVAL), FaultTask::Restart(fault, index));
         }
-        // Another fault may have started it already.
+        // Another fault may already have restarted the process.
         let is_down = !self.slots[index].is_up && self.slots.is_current(victim);
         let record = &mut self.faults[fault];
         record.returned += 1;
@@ -116,7 +118,7 @@ impl World {
         }
     }
 
-    /// Takes the next step of a rolling restart, if it is time for it.
+    /// Advances a rolling restart if its next step is due.
     pub(super) fn continue_rolling_restart(&mut self, fault: FaultIndex, trail: Trail) {
         let mut wait = CHECK_INTERVAL;
         match self.faults[fault].rolling.next_step(&self.slots, |slot| is_back(slot, &self.setup, &self.roles)) {

@@ -1,9 +1,10 @@
-//! What the world does when a fault strikes and when it ends. `lifecycle`, `links`, `answers`, `disks` and `shutdown` have the details.
+//! Starts and ends faults.
 //!
-//! A role is resolved when its fault strikes, from the newest committed metadata. The fault then holds those processes, in that
-//! incarnation, until it ends.
+//! If a fault targets a role, the role is resolved against the latest committed metadata when the fault is injected. The fault then
+//! stays bound to those process incarnations until it ends. The individual kinds of faults are implemented in `lifecycle`, `links`,
+//! `answers`, `disks` and `shutdown`.
 //!
-//! Invariant: every fault emits an event when it strikes and when it ends, and its record counts what it did.
+//! Invariant: every fault emits an event when it starts and when it ends, and its impact is recorded.
 
 use std::sync::Arc;
 
@@ -31,15 +32,15 @@ impl World {
         fault
     }
 
-    /// Schedules the faults that have been waiting for this event.
+    /// Schedules the faults that this event triggers.
     pub(in crate::sim) fn trigger_faults(&mut self, index: ProcessIndex, at: Instant, fact: &Fact) {
         for due in self.faults.triggers.observe(index, self.slots[index].id, at, fact, &self.roles) {
-            // The turn that emitted the event is already over at this instant, so the fault strikes 1 µs later at the earliest.
+            // The turn that emitted the event has already run at this instant, so the fault fires at least 1 µs later.
             self.schedule_fault(self.now.plus(due.delay.max(Duration(1))), FaultTask::Strike(due.fault));
         }
     }
 
-    /// Whom the targets of faults match at present.
+    /// Returns a resolver that maps fault targets to the processes that currently match them.
     pub(crate) fn targets(&self) -> Targets<'_> {
         Targets { setup: &self.setup, roles: &self.roles }
     }
@@ -70,7 +71,7 @@ impl World {
             self.emit(ProcessId::World, Trail::NONE, FaultFact::FaultMissed { fault });
             return;
         }
-        // Both are resolved before anything changes: a crash below may move a role that the fault names.
+        // Resolve the processes and links before changing anything, because a crash could move a role that the fault targets.
         let targets = self.targets().resolve_all(spec.action.victims());
         let link_fault = self.targets().link_fault(fault, &spec.action);
         let target = if let [only] = targets.as_slice() { Some(self.id(*only)) } else { None };
@@ -95,7 +96,7 @@ impl World {
         if let FaultAction::Flap { every, .. } = &spec.action {
             self.schedule_fault(self.now.plus(*every), FaultTask::Flap(fault));
         }
-        // After a controlled shutdown `lasts` counts from the end of each process, see `schedule_restart`.
+        // For a controlled shutdown, `lasts` is measured from the exit of each process (see `schedule_restart`).
         let lasts = spec.lasts.filter(|_| !matches!(spec.action, FaultAction::ShutDown { .. }));
         if let Some(lasts) = lasts {
             self.schedule_fault(self.now.plus(lasts), FaultTask::Heal(fault));
@@ -121,7 +122,7 @@ impl World {
             }
             FaultAction::LoseFile { file, .. } => self.lose_files(fault, index, file, trail),
             FaultAction::RollingRestart { .. } | FaultAction::Order(_) | FaultAction::Answer(_) | FaultAction::Security(_) => {}
-            // These strike links.
+            // These faults affect links rather than processes.
             FaultAction::Cut { .. }
             | FaultAction::Flap { .. }
             | FaultAction::Loss { .. }
@@ -135,13 +136,13 @@ impl World {
         let FaultRecord { spec, victims, struck, .. } = &self.faults[fault];
         let (spec, mut victims, struck) = (Arc::clone(spec), victims.clone(), *struck);
         if let FaultAction::Disk { .. } = spec.action {
-            // A disk fault outlives its server: it holds whichever incarnation uses the disk now.
+            // A disk fault survives restarts, so it applies to whichever incarnation is using the disk now.
             victims.iter_mut().for_each(|victim| *victim = self.slots.instance(victim.index));
         }
         let keeps_victims_down = matches!(spec.action, FaultAction::Crash { .. } | FaultAction::Disk { .. });
         if keeps_victims_down && is_random(fault) {
             self.retire_disks(fault, &victims);
-            // While committed metadata counts the lost copies as in sync, the server stays down, see `chaos::bounds`.
+            // Keep the server down while the committed metadata still lists its lost replicas as in sync (see `chaos::bounds`).
             if !self.may_restart(fault, victims.first().copied()) {
                 return self.schedule_fault(self.now.plus(RETRY_INTERVAL), FaultTask::Heal(fault));
             }
@@ -154,7 +155,7 @@ impl World {
         for victim in victims {
             let index = victim.index;
             let is_up = self.slots[index].is_up;
-            // If another fault has restarted the process meanwhile, this one must not act on the new incarnation.
+            // If another fault has restarted the process in the meantime, this fault must not affect the new incarnation.
             let is_current = self.slots.is_current(victim);
             match &spec.action {
                 FaultAction::Crash { .. } if is_current && !is_up => {
@@ -162,7 +163,7 @@ impl World {
                     self.restart(index, Some(fault), trail);
                 }
                 FaultAction::Crash { .. } => {
-                    // The process had no turn in all this time, so the crash has not happened and must not happen later.
+                    // If the process never ran a turn during the fault, its crash is still pending and must be canceled.
                     let slot = &mut self.slots[index];
                     slot.pending_crash = slot.pending_crash.filter(|crash| crash.fault != fault);
                 }
@@ -170,12 +171,13 @@ impl World {
                     self.faults.add_impact(Some(fault), |impact| impact.stopped = impact.stopped.plus(span));
                     self.resume(index, trail);
                 }
-                // Clocks belong to the machine, so it does not matter which incarnation runs now, or whether one does.
+                // Clocks belong to the hardware, so restore them regardless of which incarnation is running, if any.
                 FaultAction::ClockJump { by_us, .. } => self.jump_clock(index, by_us.saturating_neg(), None, trail),
                 FaultAction::ClockDrift { .. } => self.drift_clock(index, self.setup.first_drift(index), None, trail),
                 FaultAction::Disk { .. } => {
                     self.end_disk_fault(fault, index);
-                    // A broker halts when its disk fails. After a random fault it is restarted; a scenario scripts that itself.
+                    // A broker halts when its disk fails. The simulator restarts the broker after a random fault, but a scripted
+                    // fault needs a scripted restart.
                     if is_random(fault) && !is_up && !self.faults.holds_down(self.slots.instance(index)) {
                         self.restart(index, Some(fault), trail);
                     }
@@ -192,7 +194,7 @@ impl World {
         }
     }
 
-    /// Mends the links of a fault. False if it had struck none, or they were whole already.
+    /// Repairs the links affected by a fault. Returns `false` if the fault is not currently affecting any links.
     fn end_link_fault(&mut self, fault: FaultIndex, trail: Trail) -> bool {
         let Some(ended) = self.network.faults.end(fault) else { return false };
         if ended.effect == LinkEffect::Cut {
@@ -203,7 +205,7 @@ impl World {
         true
     }
 
-    /// Cuts the links of a fault that comes and goes, or mends them.
+    /// Toggles the links of a flapping fault between failed and healthy.
     fn flap(&mut self, fault: FaultIndex) {
         let spec = Arc::clone(&self.faults[fault].spec);
         let FaultAction::Flap { every, .. } = &spec.action else { return };
@@ -241,13 +243,13 @@ impl World {
         slot.clock_fault = fault;
         let offset_us = slot.clock.offset_us(self.now);
         self.emit(self.id(index), trail, WorldFact::ClockSet { offset_us, drift_ppm });
-        // Deadlines are on the process's own clock, so they come at another true time now.
+        // Deadlines use the process's local clock, so changing the drift changes the true time at which they fire.
         self.set_deadline_timer(index, self.now);
     }
 
-    /// Crashes a process: at once, or, if the fault is random, perhaps in the middle of its next turn.
+    /// Crashes a process, either immediately or, for a random fault, possibly partway through its next turn.
     fn begin_crash(&mut self, fault: FaultIndex, index: ProcessIndex, kind: CrashKind, trail: Trail) {
-        // A scripted crash happens exactly at its time, unless a choice is pinned.
+        // A scripted crash happens exactly at its scheduled time unless its crash point is pinned.
         let draw = if is_random(fault) { draw_crash_point } else { pinned_crash_point };
         let last_effect = draw(&mut self.choices, self.slots[index].id);
         if last_effect == 0 || !self.slots[index].is_up {

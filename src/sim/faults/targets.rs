@@ -1,6 +1,6 @@
-//! The targets of faults, resolved to processes.
+//! Resolves the targets of faults to processes.
 //!
-//! Invariant: a role is resolved from the newest committed metadata and the newest election of the quorum.
+//! Invariant: roles are resolved using the latest committed metadata and the latest quorum election.
 
 use super::links::{LinkEffect, LinkFault};
 use crate::event::FaultIndex;
@@ -11,14 +11,14 @@ use crate::sim::roles::Roles;
 use crate::sim::setup::Setup;
 use crate::time::Duration;
 
-/// What is needed to resolve a target at one instant.
+/// The simulation state needed to resolve fault targets at one instant.
 pub(crate) struct Targets<'w> {
     pub(super) setup: &'w Setup,
     pub(super) roles: &'w Roles,
 }
 
 impl Targets<'_> {
-    /// Whether the targets of a fault match no process at present.
+    /// Returns `true` if a fault's targets currently match no process.
     pub(crate) fn has_no_target(&self, action: &FaultAction) -> bool {
         let is_for_links = self.link_fault(FaultIndex(0), action).is_some();
         !is_for_links
@@ -26,22 +26,23 @@ impl Targets<'_> {
             && self.resolve_all(action.victims()).is_empty()
     }
 
-    /// The processes that each target of a fault matches at present, in the order of the file; for a link fault those of `from`,
-    /// then those of `to`.
+    /// Returns the processes that currently match each of a fault's targets, in file order. For a link fault, the `from` targets
+    /// come before the `to` targets.
     pub(crate) fn matched_by(&self, action: &FaultAction) -> Vec<Vec<ProcessId>> {
         let (targets, others) = action.sides().unwrap_or((action.victims(), &[]));
         let ids = |target| self.resolve_all(std::slice::from_ref(target)).into_iter().map(|index| self.setup.id(index)).collect();
         targets.iter().chain(others).map(ids).collect()
     }
 
-    /// A process that is on both sides of a link fault at present, because of a role.
+    /// Returns a process that is currently on both sides of a link fault because it matches a role.
     pub(crate) fn on_both_sides(&self, action: &FaultAction) -> Option<ProcessId> {
         let (from, to) = action.sides()?;
         let to = self.resolve_all(to);
         self.resolve_all(from).into_iter().find(|index| to.contains(index)).map(|index| self.setup.id(index))
     }
 
-    /// What a fault does to links; `None` when it does nothing to them, or when one side matches no process.
+    /// Builds the link fault for an action. Returns `None` if the action does not affect links or if either side matches no
+    /// process.
     pub(super) fn link_fault(&self, fault: FaultIndex, action: &FaultAction) -> Option<LinkFault> {
         let (from, to, is_both_ways, effect, only) = match action {
             FaultAction::Cut { from, to, one_way } => (from, to, !one_way, LinkEffect::Cut, None),
@@ -61,11 +62,11 @@ impl Targets<'_> {
         Some(LinkFault { fault, from: from.into_iter().collect(), to: to.into_iter().collect(), is_both_ways, only, effect })
     }
 
-    /// The processes that the targets match, each once.
+    /// Returns the processes that match the targets, without duplicates.
     pub(super) fn resolve_all(&self, targets: &[Target]) -> Vec<ProcessIndex> {
         let mut indexes: Vec<ProcessIndex> = Vec::new();
         for index in targets.iter().flat_map(|target| self.resolve(target)) {
-            // A list and not a set, because the processes are struck in the order of the file.
+            // Use a list rather than a set, because faults must be applied to processes in file order.
             if !indexes.contains(&index) {
                 indexes.push(index);
             }
@@ -103,7 +104,7 @@ impl Targets<'_> {
 }
 
 impl FaultAction {
-    /// The two sides of a link fault.
+    /// Returns the `from` and `to` targets of a link fault.
     fn sides(&self) -> Option<(&[Target], &[Target])> {
         match self {
             Self::Cut { from, to, .. }
@@ -116,7 +117,7 @@ impl FaultAction {
         }
     }
 
-    /// The targets whose processes it acts on; those of link faults are not among them.
+    /// Returns the targets whose processes this action affects directly. The list is empty for a link fault.
     pub(super) fn victims(&self) -> &[Target] {
         match self {
             Self::Crash { targets, .. }

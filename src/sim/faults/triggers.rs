@@ -1,4 +1,4 @@
-//! The scripted faults that wait for an event, and the counts that their triggers ask for.
+//! Tracks the scripted faults that are waiting for an event, along with the counters that their triggers need.
 
 use crate::event::{Fact, FaultIndex};
 use crate::ids::ProcessId;
@@ -7,19 +7,19 @@ use crate::sim::process::ProcessIndex;
 use crate::sim::roles::Roles;
 use crate::time::{Duration, Instant};
 
-/// A scripted fault that waits for an event.
+/// A scripted fault that is waiting for its triggering event.
 #[derive(Clone, Debug)]
 pub(super) struct WaitingFault {
     pub fault: FaultIndex,
     trigger: Trigger,
-    /// The time between the event and the fault.
+    /// The delay between the triggering event and the fault.
     pub delay: Duration,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Triggers {
     waiting: Vec<WaitingFault>,
-    /// For each process, how often it has done what triggers count.
+    /// The per-process counts of the actions that triggers can wait for.
     actions: Vec<ActionCounter>,
     records: RecordCounter,
 }
@@ -29,7 +29,7 @@ impl Triggers {
         self.waiting.push(WaitingFault { fault, trigger, delay });
     }
 
-    /// Counts what a process has done. Returns the faults that have been waiting for it.
+    /// Updates the counters for an event and returns the faults that the event triggers.
     pub(super) fn observe(
         &mut self,
         index: ProcessIndex,
@@ -38,7 +38,7 @@ impl Triggers {
         fact: &Fact,
         roles: &Roles,
     ) -> Vec<WaitingFault> {
-        // Clients are counted even while no fault waits: one that is injected later counts from the start of the run.
+        // Count client actions even if no fault is waiting, because a fault that is added later counts from the start of the run.
         let done = if let Fact::Client(fact) = fact {
             if self.actions.len() <= index.as_usize() {
                 self.actions.resize(index.as_usize() + 1, ActionCounter::default());

@@ -1,4 +1,4 @@
-//! The plain loop in a madsim task, whose clock follows the world's.
+//! Runs the plain simulation loop inside a madsim task, keeping madsim's clock in step with simulated time.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::{HostKind, RunOptions, RunSummary, summary};
 use crate::scenario::Scenario;
 use crate::sim::world::World;
 
-/// Runs a scenario on this thread, which must be a new one.
+/// Runs a scenario on the current thread, which must be newly spawned.
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, mut events: EventSender) -> RunSummary {
     Runtime::with_seed_and_config(options.madsim_seed, madsim::Config::default()).block_on(async {
         let mut world = World::new(scenario, options.seed, &options.pins, true);

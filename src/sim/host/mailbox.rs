@@ -1,10 +1,10 @@
-//! Passes a value between two madsim tasks of one thread.
+//! Passes a value between two madsim tasks on the same thread.
 
 use std::future::poll_fn;
 use std::sync::{Mutex, PoisonError};
 use std::task::{Poll, Waker};
 
-/// Holds at most one value, and at most one task that waits for it.
+/// A slot that holds at most one value and at most one waiting task.
 #[derive(Debug)]
 pub(super) struct Mailbox<T> {
     inside: Mutex<(Option<T>, Option<Waker>)>,
@@ -17,12 +17,12 @@ impl<T> Default for Mailbox<T> {
 }
 
 impl<T> Mailbox<T> {
-    /// Puts a value in and wakes the task that waits for it.
+    /// Stores a value and wakes the waiting task.
     pub(super) fn put(&self, value: T) {
         let mut inside = self.inside.lock().unwrap_or_else(PoisonError::into_inner);
         inside.0 = Some(value);
         let waker = inside.1.take();
-        // The waker is code of the runtime, which must not run under the lock.
+        // Release the lock first, because the waker runs runtime code that must not execute under the lock.
         drop(inside);
         if let Some(waker) = waker {
             waker.wake();

@@ -1,11 +1,14 @@
-//! Hosts run the turns of a world and decide nothing. There are three, and all give the same trace.
+//! Hosts, which drive the simulation loop.
 //!
-//! * `plain`: a loop.
-//! * `inline`: the same loop in a madsim task. madsim intercepts the system's clock and randomness, so a machine that reads them
-//!   gives another trace hash than on `plain`.
-//! * `nodes`: every process is a madsim node whose task owns the machine; a crash kills the node.
+//! A host runs the turns of a simulation but makes no decisions, so all three hosts produce the same trace.
 //!
-//! The last two need `--cfg madsim` and the feature `madsim`; without them [`HostKind::available`] returns an error.
+//! * `plain` is a simple loop.
+//! * `inline` runs the same loop in a madsim task. madsim intercepts the system clock and random number generator, so a state
+//!   machine that uses either of them produces a different trace hash than on `plain`.
+//! * `nodes` runs each process as a madsim node whose task owns the state machine. A crash kills the node.
+//!
+//! The `inline` and `nodes` hosts require `--cfg madsim` and the `madsim` feature. In other builds, [`HostKind::available`] returns
+//! an error for those hosts.
 
 #[cfg(all(madsim, feature = "madsim"))]
 mod inline;
@@ -29,56 +32,56 @@ use crate::time::{Duration, Instant};
 
 pub use session::Session;
 
-/// Which host runs a world.
+/// The host that drives a simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HostKind {
-    /// A loop.
+    /// Runs the simulation in a simple loop.
     Plain,
-    /// The same loop as one madsim task.
+    /// Runs the simulation loop as a single madsim task.
     Inline,
-    /// A madsim node per process.
+    /// Runs each process as a separate madsim node.
     Nodes,
 }
 
-/// What a run needs besides its scenario.
+/// The parameters of a run, apart from the scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunOptions {
     pub host: HostKind,
-    /// The seed of the world's choices.
+    /// The seed for the simulation's random choices.
     pub seed: u64,
-    /// Pinned choices in addition to those of the scenario.
+    /// Choices to pin in addition to the scenario's pinned choices.
     pub pins: Vec<Pin>,
-    /// The seed of madsim's scheduler. The trace must not depend on it.
+    /// The seed for madsim's scheduler. The trace must not depend on this seed.
     pub madsim_seed: u64,
 }
 
 impl RunOptions {
-    /// A run of this seed on the plain host.
+    /// Returns the options for running the given seed on the plain host.
     #[must_use]
     pub fn of(seed: u64) -> Self {
         Self { host: HostKind::Plain, seed, pins: Vec::new(), madsim_seed: 0 }
     }
 }
 
-/// The result of a run without its events.
+/// The result of a run, excluding its events.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RunSummary {
     pub host: HostKind,
     pub turns: u64,
     pub events: u64,
-    /// The simulated time that has passed.
+    /// The elapsed simulated time.
     pub simulated: Duration,
     pub faults: Vec<FaultEffect>,
-    /// The pinned choices that were never made.
+    /// The pinned choices that never came up during the run.
     pub unmet_pins: Vec<Pin>,
-    /// The failed assertion of a machine that ended the run.
+    /// The message of the state machine assertion that ended the run, if any.
     pub failed_assertion: Option<String>,
 }
 
-/// Gets every event in order, with the line that emitted it.
+/// A callback that receives every event in order, along with the source location that emitted it.
 pub type Observer<'a> = &'a mut dyn FnMut(&Event, &'static Location<'static>);
 
-/// Runs a whole scenario. Uses the plain host if the wanted one is not available.
+/// Runs a scenario to completion. Falls back to the plain host if the requested host is unavailable.
 pub fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>) -> RunSummary {
     let host = options.host.available().unwrap_or(HostKind::Plain);
     match host {
@@ -93,7 +96,7 @@ pub fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'_>) -> 
 }
 
 impl HostKind {
-    /// The name on the command line.
+    /// Returns the name used for this host on the command line.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
@@ -103,11 +106,11 @@ impl HostKind {
         }
     }
 
-    /// Errors: the host is not in this build; the text says what is used instead.
+    /// Checks that this build includes the host. If the host is missing, returns an error message that names the fallback.
     pub fn available(self) -> Result<Self, &'static str> {
         match self {
             Self::Inline | Self::Nodes if cfg!(not(all(madsim, feature = "madsim"))) => {
-                Err("built without madsim: the hosts `inline` and `nodes` are not here; the plain loop gives the same trace")
+                Err("the `inline` and `nodes` hosts require a build with madsim; the `plain` host produces the same trace")
             }
             Self::Plain | Self::Inline | Self::Nodes => Ok(self),
         }

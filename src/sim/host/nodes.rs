@@ -1,9 +1,9 @@
-//! Every process is a madsim node whose task owns the machine, so no volatile state can survive a crash.
+//! Runs each process as a madsim node whose task owns the state machine, so that no in-memory state can survive a crash.
 //!
-//! A crash kills the node, which drops the task and its machine. madsim drops a killed task only when it would run next, so the
-//! host waits for that. A restart makes a new machine from the disk.
+//! A crash kills the node, which drops the task and its state machine. madsim drops a killed task only when the task is next
+//! scheduled, so the host waits for the drop. A restart builds a new state machine from the contents of the disk.
 //!
-//! Invariant: at most one task can run at any time, so madsim's random order of tasks has no effect.
+//! Invariant: at most one task is runnable at any time, so madsim's randomized scheduling has no effect.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -20,9 +20,9 @@ use crate::sim::world::{ProcessChange, Turn, World};
 /// The state that the host shares with the tasks of its nodes.
 struct Shared {
     world: Mutex<World>,
-    /// For each process, the next turn of its task.
+    /// The mailbox that delivers the next turn to each process's task.
     turns: Vec<Mailbox<Turn>>,
-    /// The turn that a task has finished.
+    /// The mailbox through which a task returns its completed turn.
     finished: Mailbox<Turn>,
     /// Signals that a task was dropped.
     dropped: Mailbox<()>,
@@ -34,11 +34,11 @@ impl Shared {
     }
 
     fn turn_of(&self, index: ProcessIndex) -> &Mailbox<Turn> {
-        self.turns.get(index.as_usize()).expect("there is a mailbox for every process")
+        self.turns.get(index.as_usize()).expect("every process has a mailbox")
     }
 }
 
-/// Signals the drop of its task.
+/// Notifies the host when the owning task is dropped.
 struct TaskGuard(Arc<Shared>);
 
 impl Drop for TaskGuard {
@@ -47,7 +47,7 @@ impl Drop for TaskGuard {
     }
 }
 
-/// Runs a scenario on this thread, which must be a new one.
+/// Runs a scenario on the current thread, which must be newly spawned.
 pub(super) fn run(scenario: &Scenario, options: &RunOptions, events: EventSender) -> RunSummary {
     let runtime = Runtime::with_seed_and_config(options.madsim_seed, madsim::Config::default());
     let world = World::new(scenario, options.seed, &options.pins, false);
@@ -61,7 +61,7 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
     let mut nodes = vec![None; count];
     let mut madsim_now = crate::time::Instant::ZERO;
     loop {
-        // The lock is released before each `await`, since the task of the process locks the world for its step.
+        // Release the lock before each `await`, because the process's task locks the simulation to run its step.
         let (turn, changes, now) = {
             let mut world = shared.world();
             let turn = world.begin();
@@ -70,7 +70,7 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
         };
         madsim::time::advance(Duration::from_micros(now.since(madsim_now).0));
         madsim_now = now;
-        // Before the turn, which may be the first of a process that has just started.
+        // Update the nodes before running the turn, because the turn may belong to a process that has just started.
         follow(&shared, &mut nodes, changes).await;
         let Some(turn) = turn else { break };
         shared.turn_of(turn.process_index()).put(turn);
@@ -87,21 +87,21 @@ async fn run_turns(world: World, mut events: EventSender) -> RunSummary {
     summary(&shared.world(), HostKind::Nodes)
 }
 
-/// Starts and kills nodes as the world has started and ended processes.
+/// Starts and kills madsim nodes to mirror the processes that the simulation has started and stopped.
 async fn follow(shared: &Arc<Shared>, nodes: &mut [Option<NodeHandle>], changes: Vec<ProcessChange>) {
     for change in changes {
         match change {
             ProcessChange::Started(index) => {
-                let node = nodes.get_mut(index.as_usize()).expect("there is a node for every process");
+                let node = nodes.get_mut(index.as_usize()).expect("every process has a node");
                 match node {
                     Some(node) => Handle::current().restart(node.id()),
                     None => *node = Some(build(shared, index)),
                 }
             }
             ProcessChange::Ended(index) => {
-                let node = nodes.get(index.as_usize()).and_then(Option::as_ref).expect("only a node that was built can end");
+                let node = nodes.get(index.as_usize()).and_then(Option::as_ref).expect("only a started node can be killed");
                 Handle::current().kill(node.id());
-                // The next incarnation starts only after the old machine is gone.
+                // The next incarnation must not start until the old state machine has been dropped.
                 shared.dropped.take().await;
             }
         }
@@ -114,9 +114,9 @@ fn build(shared: &Arc<Shared>, index: ProcessIndex) -> NodeHandle {
     Handle::current().create_node().name(name).init(move || run_process(Arc::clone(&shared), index)).build()
 }
 
-/// The task of one incarnation. Its machine exists as long as the task.
+/// Runs one incarnation of a process. The state machine lives exactly as long as this task.
 async fn run_process(shared: Arc<Shared>, index: ProcessIndex) {
-    // Declared before the machine, so it is dropped after it.
+    // Declare the guard before the state machine, so that the guard is dropped last.
     let _guard = TaskGuard(Arc::clone(&shared));
     let mut machine = shared.world().build(index);
     loop {

@@ -1,4 +1,4 @@
-//! The plain loop: begin, step, end, until the run is over.
+//! The plain host, which calls `begin`, `step` and `end` in a loop until the run is over.
 
 use super::{HostKind, Observer, RunOptions, RunSummary, summary};
 use crate::scenario::Scenario;
@@ -13,7 +13,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'
     summary(&world, HostKind::Plain)
 }
 
-/// Runs one turn of a world that keeps its processes. False when the run is over.
+/// Runs one turn of a simulation that owns its state machines. Returns `false` if the run is over.
 pub(super) fn turn(world: &mut World) -> bool {
     let mut next = world.begin();
     let Some(turn) = &mut next else { return false };

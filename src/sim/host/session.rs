@@ -1,4 +1,4 @@
-//! A run that its caller advances: for live stepping, forks and dumps.
+//! A run that the caller advances manually, used for interactive stepping, forks and dumps.
 
 use super::{HostKind, Observer, RunOptions, RunSummary, plain, summary};
 use crate::ids::Step;
@@ -6,45 +6,46 @@ use crate::scenario::Scenario;
 use crate::sim::world::World;
 use crate::time::Instant;
 
-/// A run that can stop at any time. A clone of it is a fork: both continue alike until one of them gets another fault.
+/// A run that can be paused at any point. Cloning a session forks the run, and both copies behave identically until a fault is
+/// injected into one of them.
 #[derive(Clone, Debug)]
 pub struct Session {
     world: World,
 }
 
 impl Session {
-    /// A run at time zero. Ignores the host of the options and uses the plain one.
+    /// Creates a run at time zero. A session always uses the plain host, regardless of `options.host`.
     #[must_use]
     pub fn new(scenario: &Scenario, options: &RunOptions) -> Self {
         Self { world: World::new(scenario, options.seed, &options.pins, true) }
     }
 
-    /// Runs one turn. False when the run is over.
+    /// Runs one turn. Returns `false` if the run is over.
     pub fn turn(&mut self, observe: Observer<'_>) -> bool {
         let is_running = plain::turn(&mut self.world);
         self.world.drain(observe);
         is_running
     }
 
-    /// Runs to the end of the turn that emits the event of this step. False when the run ends before.
+    /// Runs through the turn that emits the event numbered `step`. Returns `false` if the run ends before that event.
     pub fn run_to_step(&mut self, step: Step, observe: Observer<'_>) -> bool {
         while self.world.next_step() <= step {
             if !self.turn(observe) {
-                // The end of the run is an event as well.
+                // Ending the run also emits an event, which may be the requested event.
                 return self.world.next_step() > step;
             }
         }
         true
     }
 
-    /// Runs all turns up to the true time `at`, inclusive. False when the run is over.
+    /// Runs all turns up to and including the simulated time `at`. Returns `false` if the run is over.
     pub fn run_to_time(&mut self, at: Instant, observe: Observer<'_>) -> bool {
         while let Some(mut turn) = self.world.begin_by(at) {
             self.world.step(&mut turn);
             self.world.end(turn);
             self.world.drain(observe);
         }
-        // Faults and lost messages after the last turn have events too.
+        // Faults and lost messages can emit events after the last turn.
         self.world.drain(observe);
         !self.world.is_over()
     }
@@ -59,12 +60,12 @@ impl Session {
         &self.world
     }
 
-    /// The world, to inject a fault.
+    /// Returns mutable access to the simulation, for example to inject a fault.
     pub fn world_mut(&mut self) -> &mut World {
         &mut self.world
     }
 
-    /// The result so far.
+    /// Returns a summary of the run so far.
     #[must_use]
     pub fn summary(&self) -> RunSummary {
         summary(&self.world, HostKind::Plain)

@@ -1,5 +1,7 @@
-//! Runs a madsim host on a new thread, as madsim needs for determinism, and returns the events in batches to the caller's thread.
-//! There the observer may use threads, clocks and files, which madsim would intercept.
+//! Runs a madsim host on a new thread and sends its events to the calling thread in batches.
+//!
+//! madsim needs a new thread for determinism. The observer runs on the calling thread, where it can use threads, clocks and files
+//! without madsim intercepting them.
 
 use std::panic::resume_unwind;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -10,17 +12,17 @@ use crate::sim::world::{LocatedEvent, World};
 
 /// The number of events in a batch.
 const BATCH: usize = 1_024;
-/// The number of batches that may wait for the observer.
+/// The maximum number of batches that can be queued for the observer.
 const BATCHES: usize = 16;
 
-/// The madsim side of the channel.
+/// The sending end of the event channel, which runs inside madsim.
 pub(super) struct EventSender {
     batch: Vec<LocatedEvent>,
     channel: SyncSender<Vec<LocatedEvent>>,
 }
 
 impl EventSender {
-    /// Takes the new events of a world.
+    /// Collects the simulation's new events and sends them once a batch is full.
     pub(super) fn take(&mut self, world: &mut World) {
         world.take_events(&mut self.batch);
         if self.batch.len() >= BATCH {
@@ -28,7 +30,8 @@ impl EventSender {
         }
     }
 
-    /// Sends the events that are left. An error means that the observer has panicked, and the caller's thread reports that.
+    /// Sends the buffered events. A send error is ignored, because it means that the observer panicked and the calling thread
+    /// reports that panic.
     pub(super) fn flush(&mut self) {
         let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH + 64));
         self.channel.send(batch).ok();
@@ -42,7 +45,7 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, observe: Observer<'
     let sender = EventSender { batch: Vec::with_capacity(BATCH + 64), channel };
     let outcome = std::thread::scope(|scope| {
         let run = scope.spawn(move || body(scenario, options, sender));
-        // Ends when the run is over or has panicked, since both drop the sender.
+        // This loop ends when the run finishes or panics, because either outcome drops the sender.
         for batch in batches {
             for (event, source) in batch {
                 observe(&event, source);
