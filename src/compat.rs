@@ -24,7 +24,7 @@ pub mod sim {
 /// What [`crate::trial`] had instead of [`Trial`](crate::Trial).
 #[allow(deprecated, reason = "the old names use each other")]
 pub mod trial {
-    use crate::check::OwnCheck;
+    use crate::check::CustomCheck;
     use crate::scenario::Scenario;
     use crate::sim::host::HostKind;
     use crate::{Outcome, Trial};
@@ -40,7 +40,7 @@ pub mod trial {
 
     #[deprecated(note = "use `Trial::of(scenario).with_check(…).run(seed)`")]
     #[must_use]
-    pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl OwnCheck) -> Outcome {
+    pub fn run_with(scenario: &Scenario, seed: u64, mut check: impl CustomCheck) -> Outcome {
         Trial::of(scenario).run_checked(seed, Some(&mut check))
     }
 
@@ -50,10 +50,10 @@ pub mod trial {
         Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).run(options.seed)
     }
 
-    #[deprecated(note = "use `Trial::of(scenario).with_account().run(seed)`")]
+    #[deprecated(note = "use `Trial::of(scenario).with_client_summary().run(seed)`")]
     #[must_use]
     pub fn hold_with_account(scenario: &Scenario, options: &TrialOptions) -> Outcome {
-        Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).with_account().run(options.seed)
+        Trial::of(scenario).host(options.host).keep_trace(options.keep_trace).with_client_summary().run(options.seed)
     }
 }
 
@@ -62,13 +62,13 @@ pub mod batch {
     use std::collections::BTreeSet;
     use std::ops::{ControlFlow, Range};
 
-    use crate::check::OwnCheck;
+    use crate::check::CustomCheck;
     use crate::scenario::Scenario;
     use crate::{Batch, Failure, Plan, Trial};
 
     #[deprecated(note = "use `Trial::of(scenario).with_check(check).run_seeds(seeds)`")]
     #[must_use]
-    pub fn run_seeds_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
+    pub fn run_seeds_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
         Trial::of(scenario).with_check(check).run_seeds(seeds)
     }
 

@@ -1,7 +1,7 @@
 //! # Tribunal: a Kafka you can put on trial
 //!
 //! The broker, replication, controller and group logic of Kafka runs in a simulated world in which machines crash, networks split,
-//! clocks drift and disks fail. All random choices come from a seed, so a run can be repeated exactly. After a run some 35 checks
+//! clocks drift and disks fail. All random choices come from a seed, so a run can be repeated exactly. After a run the checks
 //! report which of Kafka's promises were tested, and which were broken.
 //!
 //! ## A first test
@@ -28,7 +28,7 @@
 //!
 //! // Many seeds, on all cores.
 //! assert_eq!(tribunal::run_seeds(&scenario, 0..20).failures, []);
-//! # Ok::<(), tribunal::Mistake>(())
+//! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
 //! ## A check of your own
@@ -163,7 +163,7 @@ pub use tribunal_kafka::{broker, client, controller, coordinator, log, node, raf
 pub use tribunal_model::{choice, config, context, error, event, files, ids, pattern, protocol, record, security, time};
 
 #[doc(inline)]
-pub use check::{CLAIMS, CheckResult, Claim, OwnCheck, RunState, Status};
+pub use check::{CLAIMS, CheckResult, Claim, CustomCheck, RunState, Status};
 #[doc(inline)]
 pub use event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
@@ -171,7 +171,7 @@ pub use event::{
 #[doc(inline)]
 pub use ids::{BrokerId, Offset, ProcessId, Step, TopicPartition};
 #[doc(inline)]
-pub use scenario::{ConsumerBuilder, FaultBuilder, Mistake, ProducerBuilder, Scenario, ScenarioBuilder, TopicBuilder};
+pub use scenario::{ConsumerBuilder, FaultBuilder, ProducerBuilder, Scenario, ScenarioBuilder, ScenarioError, TopicBuilder};
 #[cfg(feature = "service")]
 #[doc(inline)]
 pub use service::service;
@@ -187,3 +187,5 @@ pub use trial::explore::Plan;
 pub use trial::{Outcome, Trial, run};
 #[allow(deprecated, reason = "the old names stay")]
 pub use trial::{batch::run_seeds_with, run_with};
+#[doc(hidden)]
+pub use {check::OwnCheck, scenario::Mistake};

@@ -1,6 +1,6 @@
 //! The scenarios that are part of the program, so that `run 06-lost-ack` works in any directory.
 
-use super::mistake::Mistake;
+use super::error::ScenarioError;
 use crate::event::RunFacts;
 use crate::scenario::format::canonical::run_text;
 use crate::scenario::parts::model::Scenario;
@@ -44,13 +44,13 @@ fn bare(name: &str) -> &str {
 
 impl Scenario {
     /// Reads an embedded scenario; `None` when there is none of that name. Errors: the first mistake in it.
-    pub fn embedded(name: &str) -> Option<Result<Self, Mistake>> {
+    pub fn embedded(name: &str) -> Option<Result<Self, ScenarioError>> {
         embedded(name).map(|(full, text)| Self::read(text, &format!("{full}.toml")))
     }
 
     /// Reads the scenario of a recorded run. A trace has no guide; that of an embedded scenario is found again. Errors: the first
     /// mistake.
-    pub fn of_run(run: &RunFacts) -> Result<Self, Mistake> {
+    pub fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> {
         let known = embedded(&run.scenario).filter(|(_, text)| run_text(text) == run.text);
         let (name, text) = known.unwrap_or((&run.scenario, &run.text));
         let scenario = Self::read(text, &format!("{name}.toml"))?;

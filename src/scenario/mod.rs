@@ -1,6 +1,6 @@
 //! Scenarios: what a run is made of. A strict reader makes them from TOML, a builder from code.
 //!
-//! [`Scenario::read`] turns a text into a [`Scenario`] with all defaults filled in, or into the first [`Mistake`] with its place
+//! [`Scenario::read`] turns a text into a [`Scenario`] with all defaults filled in, or into the first [`ScenarioError`] with its place
 //! and a suggestion. `book/src/scenario-format.md` describes the format by example.
 //!
 //! | folder | content |
@@ -16,8 +16,8 @@
 mod changes;
 mod code;
 mod embedded;
+mod error;
 mod format;
-mod mistake;
 mod parts;
 mod reader;
 
@@ -32,8 +32,10 @@ use reader::read::KINDS;
 pub use code::builder::ScenarioBuilder;
 pub use code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
 pub use embedded::{CHAOS, FOUND, LESSONS, MUSEUM, USE_CASES, embedded, stories};
+pub use error::ScenarioError;
+#[doc(hidden)]
+pub use error::ScenarioError as Mistake;
 pub use format::schema::schema;
-pub use mistake::Mistake;
 pub use parts::answer_model::{AnswerHarm, AnswerSpec};
 pub use parts::fault_model::{
     Chaos, ChaosKind, ClientAction, FaultAction, FaultSpec, FileKind, FileSpec, MessageSpec, Role, Target, Trigger, When,

@@ -50,10 +50,17 @@ impl Env {
         &self.name
     }
 
-    /// 1 for the first start, 2 after the first restart, and so on.
+    /// Returns the incarnation of the service: 1 after the first start, 2 after the first restart, and so on.
+    #[must_use]
+    pub fn incarnation(&self) -> u32 {
+        self.life
+    }
+
+    /// The former name of [`Env::incarnation`].
+    #[doc(hidden)]
     #[must_use]
     pub fn life(&self) -> u32 {
-        self.life
+        self.incarnation()
     }
 
     /// For `bootstrap.servers`.
@@ -144,7 +151,7 @@ impl Service {
 /// let scenario = Scenario::builder("calm").duration(Duration::from_secs(5)).topic("orders", |topic| topic).build()?;
 /// let batch = tribunal::service("clock", clock).run_seeds(&scenario, 0..3);
 /// assert_eq!(batch.failures, []);
-/// # Ok::<(), tribunal::Mistake>(())
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 pub fn service<F, R>(name: &str, program: F) -> ServiceTrial
 where

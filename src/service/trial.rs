@@ -11,7 +11,7 @@ use super::host::{self, Ended};
 use super::program::ProgramEnd;
 use super::{Ending, Env, Service};
 use crate::check::account::applications::{Applications, Findings};
-use crate::check::{OwnCheck, Watched};
+use crate::check::{CustomCheck, Watched};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::config::nearest;
 use crate::event::{ClientFact, ConnectionNumber, Event, Fact};
@@ -84,16 +84,27 @@ impl ServiceTrial {
         self
     }
 
-    /// Takes a part of the verdict back, as `tribunal test --allow` does: `lost`, `doubled`, `disorder`, `scattered`, `unread`, `open`, or
-    /// `again` for a record that became several of [`ServiceTrial::each`].
+    /// Allows a result that would otherwise fail the test, as `tribunal test --allow` does: `lost`, `duplicates`, `reordered`,
+    /// `scattered`, `unread`, `open`, or `reprocessed` for an input record of [`ServiceTrial::each`] that has several output records.
     ///
     /// # Panics
-    /// If there is no such word.
+    /// Panics if `result` is not one of these words.
     #[must_use]
-    pub fn allow(mut self, word: &str) -> Self {
-        let words = ["lost", "doubled", "disorder", "scattered", "unread", "open", "again"];
-        assert!(words.contains(&word), "`{word}` cannot be allowed: the words are {}", words.join(", "));
-        self.allowed.push(word.to_owned());
+    pub fn allow(mut self, result: &str) -> Self {
+        // The documented name of each result, and its name in `Failure::check`, which is accepted too.
+        const RESULTS: [(&str, &str); 7] = [
+            ("lost", "lost"),
+            ("duplicates", "doubled"),
+            ("reordered", "disorder"),
+            ("scattered", "scattered"),
+            ("unread", "unread"),
+            ("open", "open"),
+            ("reprocessed", "again"),
+        ];
+        let Some((_, check)) = RESULTS.into_iter().find(|(name, check)| [*name, *check].contains(&result)) else {
+            panic!("cannot allow `{result}`: expected one of {}", RESULTS.map(|(name, _)| name).join(", "));
+        };
+        self.allowed.push(check.to_owned());
         self
     }
 
@@ -119,7 +130,7 @@ impl ServiceTrial {
 
     /// The same with a check of your own, see [`Trial::with_check`](crate::Trial::with_check).
     #[must_use]
-    pub fn run_seeds_with<C: OwnCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
+    pub fn run_seeds_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
         self.with_traces(scenario, self.judge_seeds_with(scenario, seeds, check))
     }
 
@@ -130,7 +141,7 @@ impl ServiceTrial {
     }
 
     /// The same as [`ServiceTrial::run_seeds_with`] without the files of traces.
-    pub(crate) fn judge_seeds_with<C: OwnCheck>(
+    pub(crate) fn judge_seeds_with<C: CustomCheck>(
         &self,
         scenario: &Scenario,
         seeds: Range<u64>,
@@ -204,7 +215,7 @@ impl ServiceTrial {
         scenario
     }
 
-    fn run_one(&self, scenario: &Scenario, seed: u64, keep_trace: bool, own: Option<&mut dyn OwnCheck>) -> ServiceOutcome {
+    fn run_one(&self, scenario: &Scenario, seed: u64, keep_trace: bool, own: Option<&mut dyn CustomCheck>) -> ServiceOutcome {
         let mut applications = Applications::judged_by(scenario.promises());
         for service in &scenario.services {
             applications.admit(&service.setup.name, service.setup.process);

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::panic::Location;
 use std::path::Path;
 
-use crate::check::OwnCheck;
+use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::trace::Trace;
 use crate::trial::Trial;
@@ -20,7 +20,7 @@ const EVENTS_MAX: u64 = 300_000;
 /// A promise that was not kept, and the scenario that shows it.
 ///
 /// `{}` and `{:?}` print the same: the check with its sentence, the scenario if it was made small, and a command. Any test may return it.
-pub struct NotKept(Box<Details>);
+pub struct TestFailure(Box<Details>);
 
 struct Details {
     failure: Failure,
@@ -32,14 +32,14 @@ struct Details {
     command: Option<String>,
 }
 
-impl NotKept {
+impl TestFailure {
     /// The first failure. Its seed is one of those that were run.
     #[must_use]
     pub fn failure(&self) -> &Failure {
         &self.0.failure
     }
 
-    /// A scenario that fails in the same way with the seed in it. [`assert_kept`] has made it small.
+    /// A scenario that fails in the same way with the seed in it. [`assert_passed`] has made it small.
     #[must_use]
     pub fn scenario(&self) -> &Scenario {
         &self.0.scenario
@@ -52,7 +52,7 @@ impl NotKept {
     }
 }
 
-impl fmt::Display for NotKept {
+impl fmt::Display for TestFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Details { failure, failed, seeds, scenario, is_small, command } = &*self.0;
         write!(f, "{}: {}", failure.check, failure.detail)?;
@@ -72,13 +72,13 @@ impl fmt::Display for NotKept {
     }
 }
 
-impl fmt::Debug for NotKept {
+impl fmt::Debug for TestFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{self}")
     }
 }
 
-impl std::error::Error for NotKept {}
+impl std::error::Error for TestFailure {}
 
 /// Runs the seeds of a scenario.
 pub(super) type Judge<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
@@ -98,7 +98,7 @@ pub(super) struct Subject<'a> {
 impl Subject<'_> {
     /// `shrinks`: whether the scenario of a failure is made small.
     #[track_caller]
-    pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool) -> Result<(), NotKept> {
+    pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool) -> Result<(), TestFailure> {
         let first = seeds.start;
         let mut batch = (self.judge)(scenario, seeds);
         if batch.seeds == 0 {
@@ -115,7 +115,7 @@ impl Subject<'_> {
             details.scenario = small.or_else(|| with_seed().ok()).unwrap_or(details.scenario);
             details.command = self.write(&details.scenario, &file_name(&details.failure, Location::caller()));
         }
-        Err(NotKept(Box::new(details)))
+        Err(TestFailure(Box::new(details)))
     }
 
     /// A small scenario with the same kind of failure. `None`: the run does not repeat, which `ServiceTrial::verify` explains.
@@ -206,7 +206,7 @@ const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None
 ///
 /// The first failure, with the command that shows its run.
 #[track_caller]
-pub fn kept(scenario: &Scenario, seeds: Range<u64>) -> Result<(), NotKept> {
+pub fn check_seeds(scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
     PROMISES.test(scenario, seeds, false)
 }
 
@@ -216,15 +216,19 @@ pub fn kept(scenario: &Scenario, seeds: Range<u64>) -> Result<(), NotKept> {
 ///
 /// The first failure, with the command that shows its run.
 #[track_caller]
-pub fn kept_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Result<(), NotKept> {
+pub fn check_seeds_with<C: CustomCheck>(
+    scenario: &Scenario,
+    seeds: Range<u64>,
+    check: impl Fn() -> C + Sync,
+) -> Result<(), TestFailure> {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
     Subject { judge: &judge, trace: None, is_final: |_| false }.test(scenario, seeds, false)
 }
 
-/// Runs a scenario with every seed of a range on all cores, as [`kept`] does. A failure is made small first: the message has the smallest
+/// Runs a scenario with every seed of a range on all cores, as [`check_seeds`] does. A failure is made small first: the message has the smallest
 /// scenario that was found to fail in the same way, and the command that shows it.
 ///
-/// Not for a scenario that proptest draws: it would be made small again for each draw. [`kept`] is.
+/// Not for a scenario that proptest draws: it would be made small again for each draw. [`check_seeds`] is.
 ///
 /// ```should_panic
 /// use tribunal::{Duration, Scenario, testing};
@@ -237,31 +241,31 @@ pub fn kept_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: imp
 ///     .fault(|fault| fault.at(Duration::from_secs(4)).power_off("leader(orders-0)").restart_after(Duration::from_secs(2)))
 ///     .must_hold("any-ack-durable")
 ///     .build()?;
-/// testing::assert_kept(&scenario, 0..50);
-/// # Ok::<(), tribunal::Mistake>(())
+/// testing::assert_passed(&scenario, 0..50);
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 ///
 /// # Panics
-/// If [`kept`] returns an error.
+/// If [`check_seeds`] returns an error.
 #[track_caller]
-pub fn assert_kept(scenario: &Scenario, seeds: Range<u64>) {
+pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
     pass(PROMISES.test(scenario, seeds, true));
 }
 
-/// The same with a check of your own, see [`kept_with`].
+/// The same with a check of your own, see [`check_seeds_with`].
 ///
 /// # Panics
-/// If [`kept_with`] returns an error.
+/// If [`check_seeds_with`] returns an error.
 #[track_caller]
-pub fn assert_kept_with<C: OwnCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
+pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
     pass(Subject { judge: &judge, trace: None, is_final: |_| false }.test(scenario, seeds, true));
 }
 
 /// Panics with the whole message: `expect` would put it behind other words.
 #[track_caller]
-pub(super) fn pass(result: Result<(), NotKept>) {
-    if let Err(not_kept) = result {
-        panic!("{not_kept}");
+pub(super) fn pass(result: Result<(), TestFailure>) {
+    if let Err(failure) = result {
+        panic!("{failure}");
     }
 }

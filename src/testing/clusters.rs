@@ -80,7 +80,7 @@ pub fn clusters() -> impl Strategy<Value = DrawnScenario> + use<> {
 /// use tribunal::testing;
 ///
 /// proptest!(testing::config(10), |(scenario in testing::scenarios())| {
-///     testing::kept(&scenario, 0..1)?;
+///     testing::check_seeds(&scenario, 0..1)?;
 /// });
 /// ```
 pub fn scenarios() -> impl Strategy<Value = DrawnScenario> + use<> {

@@ -5,7 +5,7 @@ use std::ops::Deref;
 
 use toml::{Table, Value};
 
-use crate::scenario::{Mistake, Scenario};
+use crate::scenario::{Scenario, ScenarioError};
 
 /// A scenario that a strategy has drawn. It is used as a [`Scenario`], and `{:?}` prints it as the text of a file, since proptest shows its
 /// smallest case that way.
@@ -18,7 +18,7 @@ impl DrawnScenario {
     }
 
     /// The scenario with more tables at the end of its text, such as `[[faults]]`.
-    pub(super) fn with_tables(scenario: &Scenario, tables: &str) -> Result<Self, Mistake> {
+    pub(super) fn with_tables(scenario: &Scenario, tables: &str) -> Result<Self, ScenarioError> {
         if tables.is_empty() {
             return Ok(Self(scenario.clone()));
         }

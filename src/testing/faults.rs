@@ -49,7 +49,7 @@ const LEADERS: u32 = 3;
 /// the controller and clients. All end within the run. If it has services
 /// ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), they are the clients that are struck.
 ///
-/// The scenario keeps its own faults. What it promises holds under the drawn ones, see [`kept`](super::kept).
+/// The scenario keeps its own faults. What it promises holds under the drawn ones, see [`check_seeds`](super::kept).
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -62,7 +62,7 @@ const LEADERS: u32 = 3;
 /// proptest!(testing::config(20), |(scenario in testing::faults_for(&shop))| {
 ///     prop_assert!(scenario.faults.len() <= 4);
 /// });
-/// # Ok::<(), tribunal::Mistake>(())
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> + use<> {
     faults_of(scenario, &KINDS)
@@ -83,7 +83,7 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> +
 /// proptest!(testing::config(20), |(scenario in crashes)| {
 ///     prop_assert!(scenario.faults.iter().all(|fault| fault.text.contains("crash packer")));
 /// });
-/// # Ok::<(), tribunal::Mistake>(())
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 ///
 /// # Panics

@@ -111,7 +111,7 @@ const FITS: &str = "a String takes every text";
 /// proptest!(testing::config(20), |(scenario in testing::loads_for(&cluster))| {
 ///     prop_assert!(!scenario.producers.is_empty());
 /// });
-/// # Ok::<(), tribunal::Mistake>(())
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 ///
 /// # Panics

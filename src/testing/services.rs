@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use super::assertion::{Judge, NotKept, Subject, pass};
-use crate::check::OwnCheck;
+use super::assertion::{Judge, Subject, TestFailure, pass};
+use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::service::ServiceTrial;
 
@@ -15,7 +15,7 @@ impl ServiceTrial {
     ///
     /// The first failure, with the command that shows its run.
     #[track_caller]
-    pub fn kept(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), NotKept> {
+    pub fn check_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
         self.test(scenario, seeds, false, &judge)
     }
@@ -26,12 +26,12 @@ impl ServiceTrial {
     ///
     /// The first failure, with the command that shows its run.
     #[track_caller]
-    pub fn kept_with<C: OwnCheck>(
+    pub fn check_seeds_with<C: CustomCheck>(
         &self,
         scenario: &Scenario,
         seeds: Range<u64>,
         check: impl Fn() -> C + Sync,
-    ) -> Result<(), NotKept> {
+    ) -> Result<(), TestFailure> {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
         self.test(scenario, seeds, false, &judge)
     }
@@ -40,27 +40,56 @@ impl ServiceTrial {
     /// smaller and smaller ones; the message has the smallest that fails in the same way, and the command that shows it.
     ///
     /// # Panics
-    /// If [`ServiceTrial::kept`] returns an error.
+    /// If [`ServiceTrial::check_seeds`] returns an error.
     #[track_caller]
-    pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
+    pub fn assert_passed(&self, scenario: &Scenario, seeds: Range<u64>) {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
         pass(self.test(scenario, seeds, true, &judge));
     }
 
-    /// The same with a check of your own, see [`ServiceTrial::kept_with`].
+    /// The same with a check of your own, see [`ServiceTrial::check_seeds_with`].
     ///
     /// # Panics
-    /// If [`ServiceTrial::kept_with`] returns an error.
+    /// If [`ServiceTrial::check_seeds_with`] returns an error.
     #[track_caller]
-    pub fn assert_kept_with<C: OwnCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
+    pub fn assert_passed_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
         pass(self.test(scenario, seeds, true, &judge));
     }
 
     #[track_caller]
-    fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool, judge: &Judge<'_>) -> Result<(), NotKept> {
+    fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool, judge: &Judge<'_>) -> Result<(), TestFailure> {
         // Without the service its scenario does something else, so the command shows the events.
         let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome.trace;
         Subject { judge, trace: Some(&trace), is_final: Self::is_stuck }.test(scenario, seeds, shrinks)
+    }
+}
+
+/// The former names of the assertions.
+#[doc(hidden)]
+impl ServiceTrial {
+    #[track_caller]
+    pub fn kept(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
+        self.check_seeds(scenario, seeds)
+    }
+
+    #[track_caller]
+    pub fn kept_with<C: CustomCheck>(
+        &self,
+        scenario: &Scenario,
+        seeds: Range<u64>,
+        check: impl Fn() -> C + Sync,
+    ) -> Result<(), TestFailure> {
+        self.check_seeds_with(scenario, seeds, check)
+    }
+
+    #[track_caller]
+    pub fn assert_kept(&self, scenario: &Scenario, seeds: Range<u64>) {
+        self.assert_passed(scenario, seeds);
+    }
+
+    #[track_caller]
+    pub fn assert_kept_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
+        self.assert_passed_with(scenario, seeds, check);
     }
 }

@@ -16,7 +16,7 @@ pub mod what_if;
 use std::collections::BTreeSet;
 use std::panic::Location;
 
-use crate::check::{Account, CheckResult, Checks, Counts, IdleTime, OwnCheck, Status, Watched};
+use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, Watched};
 use crate::event::Event;
 use crate::marks::Mark;
 use crate::scenario::{Expectation, Scenario};
@@ -44,7 +44,7 @@ pub struct Outcome {
     pub stored_again: u64,
     /// How long partitions had no consumer, by group.
     pub idle_times: Vec<IdleTime>,
-    /// The results of each client, with [`Trial::with_account`].
+    /// The results of each client, with [`Trial::with_client_summary`].
     pub account: Option<Account>,
     /// The events, unless [`Trial::keep_trace`] is off.
     pub trace: Option<Trace>,
@@ -88,7 +88,7 @@ impl Outcome {
     ///     _ => Ok(()),
     /// });
     /// assert_eq!(result.status, Status::Ok);
-    /// # Ok::<(), tribunal::Mistake>(())
+    /// # Ok::<(), tribunal::ScenarioError>(())
     /// ```
     #[must_use]
     pub fn check_events(&self, name: &'static str, mut check: impl FnMut(&Event) -> Result<(), String>) -> CheckResult {
@@ -115,7 +115,7 @@ fn judged(
     scenario: &Scenario,
     run: &RunOptions,
     mut checks: Checks,
-    own: Option<&mut dyn OwnCheck>,
+    own: Option<&mut dyn CustomCheck>,
     record: &mut dyn FnMut(&Event, &'static Location<'static>),
 ) -> Outcome {
     let mut own = own.map(Watched::new);

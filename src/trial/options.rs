@@ -6,14 +6,14 @@ use std::ops::{ControlFlow, Range};
 use super::batch::{Batch, has_own_case};
 use super::explore::{Plan, explore};
 use super::{Outcome, judged};
-use crate::check::{Checks, OwnCheck};
+use crate::check::{Checks, CustomCheck};
 use crate::marks::Marks;
 use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
 use crate::trace::Recorder;
 
 /// Makes a check of the user's for one run.
-type NewCheck<'a> = Box<dyn Fn() -> Box<dyn OwnCheck + 'a> + Sync + 'a>;
+type NewCheck<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
 
 /// A scenario, and how it is to be run. Without options it does what [`run`](super::run) and [`run_seeds`](super::batch::run_seeds) do.
 ///
@@ -21,10 +21,10 @@ type NewCheck<'a> = Box<dyn Fn() -> Box<dyn OwnCheck + 'a> + Sync + 'a>;
 /// use tribunal::{Duration, Scenario, Trial};
 ///
 /// let scenario = Scenario::builder("calm").duration(Duration::from_secs(1)).build()?;
-/// let outcome = Trial::of(&scenario).keep_trace(false).with_account().run(7);
+/// let outcome = Trial::of(&scenario).keep_trace(false).with_client_summary().run(7);
 /// assert!(outcome.trace.is_none() && outcome.account.is_some());
 /// assert_eq!(outcome.hash, tribunal::run(&scenario, 7).hash);
-/// # Ok::<(), tribunal::Mistake>(())
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 #[must_use]
 pub struct Trial<'a> {
@@ -51,8 +51,14 @@ impl<'a> Trial<'a> {
     }
 
     /// The outcome has an [`Account`](crate::check::Account) of the results of each client, which costs some time and memory.
-    pub fn with_account(self) -> Self {
+    pub fn with_client_summary(self) -> Self {
         Self { keeps_account: true, ..self }
+    }
+
+    /// The former name of [`Trial::with_client_summary`].
+    #[doc(hidden)]
+    pub fn with_account(self) -> Self {
+        self.with_client_summary()
     }
 
     /// A check of your own, made anew for each run. It judges the run while it goes on, and sees what is committed. Its result is the
@@ -61,7 +67,7 @@ impl<'a> Trial<'a> {
     /// ```
     /// use std::collections::BTreeSet;
     ///
-    /// use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, RunState, Scenario, Trial};
+    /// use tribunal::{ClientFact, Duration, Event, Fact, CustomCheck, RunState, Scenario, Trial};
     ///
     /// /// What a group reads is committed: no failure can take it back.
     /// #[derive(Default)]
@@ -69,7 +75,7 @@ impl<'a> Trial<'a> {
     ///     reads: u64,
     /// }
     ///
-    /// impl OwnCheck for ReadsAreSafe {
+    /// impl CustomCheck for ReadsAreSafe {
     ///     fn name(&self) -> &'static str {
     ///         "reads-are-safe"
     ///     }
@@ -95,11 +101,11 @@ impl<'a> Trial<'a> {
     ///     .build()?;
     /// let batch = Trial::of(&scenario).with_check(ReadsAreSafe::default).run_seeds(0..20);
     /// assert_eq!(batch.failures, []);
-    /// # Ok::<(), tribunal::Mistake>(())
+    /// # Ok::<(), tribunal::ScenarioError>(())
     /// ```
     ///
     /// If no run had a case for the check, that is a failure as well: it has tested nothing.
-    pub fn with_check<C: OwnCheck + 'a>(self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
+    pub fn with_check<C: CustomCheck + 'a>(self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
         Self { new_check: Some(Box::new(move || Box::new(new_check()))), ..self }
     }
 
@@ -107,11 +113,11 @@ impl<'a> Trial<'a> {
     #[must_use]
     pub fn run(&self, seed: u64) -> Outcome {
         let mut own = self.new_check.as_ref().map(|new_check| new_check());
-        self.run_checked(seed, own.as_deref_mut().map(|own| own as &mut dyn OwnCheck))
+        self.run_checked(seed, own.as_deref_mut().map(|own| own as &mut dyn CustomCheck))
     }
 
     /// The same with a check that the caller has made.
-    pub(crate) fn run_checked(&self, seed: u64, own: Option<&mut dyn OwnCheck>) -> Outcome {
+    pub(crate) fn run_checked(&self, seed: u64, own: Option<&mut dyn CustomCheck>) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
         let checks = self.checks(seed, self.keeps_account);
         let outcome = judged(self.scenario, &self.options(seed), checks, own, &mut |event, source| recorder.observe(event, source));
@@ -156,7 +162,7 @@ impl<'a> Trial<'a> {
     /// A run with an account and with marks. It has no hash: with many seeds nobody reads that.
     fn run_one_of_many(&self, seed: u64) -> Outcome {
         let mut own = self.new_check.as_ref().map(|new_check| new_check());
-        let own = own.as_deref_mut().map(|own| own as &mut dyn OwnCheck);
+        let own = own.as_deref_mut().map(|own| own as &mut dyn CustomCheck);
         let mut marks = Marks::default();
         let outcome =
             judged(self.scenario, &self.options(seed), self.checks(seed, true), own, &mut |event, _| marks.observe(event));

@@ -9,7 +9,7 @@ use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
 use crate::event::{ApiKey, Event, Fact, Names, NetworkFact, event_at};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{ANSWERED_APIS, Mistake, Scenario, time_text};
+use crate::scenario::{ANSWERED_APIS, Scenario, ScenarioError, time_text};
 use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
@@ -46,7 +46,7 @@ pub enum Argument {
 
 impl Argument {
     /// The scenario with the change.
-    pub fn apply(&self, scenario: &Scenario) -> Result<Scenario, Mistake> {
+    pub fn apply(&self, scenario: &Scenario) -> Result<Scenario, ScenarioError> {
         match self {
             Self::Fault(fault) => scenario.with_fault(fault),
             Self::Choice(choice) => scenario.with_pin(choice),
@@ -228,7 +228,7 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
     let (at, from, client) = (time_text(Duration(at.0)), earlier + 1, names.process(client));
     let change = |text: &str, harm: &str| Change {
         text: text.to_owned(),
-        argument: Argument::Fault(format!("at = \"{at}\", answer = \"{api}={harm},from={from},client={client}\"")),
+        argument: Argument::Fault(format!("at = \"{at}\", response = \"{api}={harm},from={from},client={client}\"")),
     };
     let mut changes = if message.is_response {
         // That it is late is a change of the message already.

@@ -27,13 +27,13 @@ mod clients;
 mod converges;
 mod counting;
 pub mod counts;
+mod custom;
 mod durability;
 mod finding;
 mod group;
 mod kafka_fault;
 mod list;
 pub mod loss;
-mod own;
 mod promises;
 mod quorum;
 mod replicas;
@@ -48,10 +48,12 @@ pub use account::Account;
 pub use checks::Checks;
 pub use counts::Counts;
 
+#[doc(hidden)]
+pub use custom::CustomCheck as OwnCheck;
+pub use custom::{CustomCheck, Watched};
 pub use group::idle_time::{IdleTime, Rebalancing};
 pub use kafka_fault::KafkaFault;
 pub use list::CLAIMS;
-pub use own::{OwnCheck, Watched};
 pub use promises::{Begin, Processing, Promises};
 pub use shared::run_state::{CommittedRecord, RunState};
 
@@ -91,7 +93,19 @@ pub enum Status {
 }
 
 impl Status {
-    /// As printed and in `--json`.
+    /// Returns the status as it is printed for people.
+    #[must_use]
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Ok => "passed",
+            Self::AtRisk => "at risk",
+            Self::Violated => "violated",
+            Self::NotExercised => "not exercised",
+            Self::NotPromised => "not guaranteed",
+        }
+    }
+
+    /// Returns the status as it appears in JSON.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {

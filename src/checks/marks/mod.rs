@@ -22,7 +22,9 @@ pub use table::MARKS;
 /// A rare situation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark {
-    /// As `explore` prints it.
+    /// The name that `explore` prints.
+    pub label: &'static str,
+    /// The identifier in results files and under the JSON key `marks`. The identifier never changes.
     pub name: &'static str,
     /// One sentence.
     pub text: &'static str,

@@ -1,5 +1,6 @@
 //! The table of marks: a name, a sentence, and the event at which the situation is there. `before` is what was so until then.
 //!
+//! `"id" as "label"` gives a coverage point a new name for users, while stored results keep the identifier.
 //! A new mark is one line. At most 64 stand under one kind of event. `MessageSent` and `MessageDelivered` do not get here.
 
 use super::Mark;
@@ -13,9 +14,9 @@ use tribunal_model::event::{
 use tribunal_model::ids::{Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
 
 macro_rules! marks {
-    (|$event:ident, $before:ident| $($group:ident: $kind:ident { $($name:literal $text:literal $pattern:pat $(if $guard:expr)?,)* })*) => {
+    (|$event:ident, $before:ident| $($group:ident: $kind:ident { $($name:literal $(as $label:literal)? $text:literal $pattern:pat $(if $guard:expr)?,)* })*) => {
         /// All marks, by the kind of event that shows them.
-        pub const MARKS: &[Mark] = &[$($(Mark { name: $name, text: $text }),*),*];
+        pub const MARKS: &[Mark] = &[$($(Mark { label: [$($label,)? $name][0], name: $name, text: $text }),*),*];
 
         /// One bit for each mark.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,7 +53,7 @@ marks! {
     network: Network {
         "dead-before-the-answer" "A process dies after it has acted, before its answer leaves."
             NetworkFact::MessageDropped { why: DropReason::SenderDied, .. },
-        "nobody-at-home" "A message arrives at a machine that is down or has restarted."
+        "nobody-at-home" as "message-to-stopped-process" "A message arrives at a machine that is down or has restarted."
             NetworkFact::MessageDropped { why: DropReason::DeadPeer, .. },
         "connection-gives-up" "A connection does not come about in time."
             NetworkFact::ConnectionClosed { why: CloseReason::SetupTimedOut, .. },

@@ -49,7 +49,7 @@ pub use network::{CloseReason, ConnectionNumber, DropReason, MessageFacts, Netwo
 pub use raft::{QuorumRole, RaftFact, ResignReason, VoterSetFacts};
 pub use replica::ReplicaFact;
 pub use security::DenialFacts;
-pub use text::{EventText, Mark};
+pub use text::{EventText, Mark, counted, plural};
 pub use transaction::{TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId};
 pub use world::{CrashKind, DiskFault, RunFacts, WorldFact};
 

@@ -215,9 +215,21 @@ pub(super) fn optional<T>(value: Option<T>, words: impl FnOnce(T) -> String) -> 
     value.map_or_else(String::new, words)
 }
 
-/// `1 partition`, `2 partitions`.
-pub(super) fn counted(count: u32, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+/// Formats a count with its noun: `1 partition`, `2 partitions`, `3 retries`. The last word of `noun` must have a regular plural.
+#[must_use]
+pub fn counted(count: impl Display, noun: &str) -> String {
+    let count = count.to_string();
+    if count == "1" { format!("1 {noun}") } else { format!("{count} {}", plural(noun)) }
+}
+
+/// Returns the regular English plural of a noun.
+#[must_use]
+pub fn plural(noun: &str) -> String {
+    match noun.strip_suffix('y') {
+        Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
+        _ if ["s", "x", "ch", "sh"].iter().any(|ending| noun.ends_with(ending)) && !noun.ends_with("epoch") => format!("{noun}es"),
+        _ => format!("{noun}s"),
+    }
 }
 
 /// `record 3`, or `records 3 to 7`; both offsets are included.

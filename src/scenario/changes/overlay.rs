@@ -8,9 +8,9 @@ use toml::de::DeValue;
 
 use crate::config::nearest;
 use crate::scenario::changes::settings::Given;
+use crate::scenario::error::{Read, ScenarioError};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::shape::{Shape, TableSpec};
-use crate::scenario::mistake::{Mistake, Read};
 use crate::time::Duration;
 
 /// An optional table together with the settings that override its keys.
@@ -37,7 +37,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
 
     fn check(&self, given: &Given<'_>) -> Read<()> {
         let name = given.key.strip_prefix(self.prefix).unwrap_or_default();
-        let Some(key) = self.spec.keys.iter().find(|key| key.name == name) else {
+        let Some(key) = self.spec.keys.iter().find(|key| key.is_named(name)) else {
             let wrong = given.bad_key(format!("{} has no key `{name}`", self.spec.title));
             return Err(match nearest(name, self.settable()) {
                 Some(near) => wrong.help(format!("did you mean `{}{near}`?", self.prefix)),
@@ -47,7 +47,7 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
         if is_settable(key.shape) { Ok(()) } else { Err(self.is_a_table(given, key.shape)) }
     }
 
-    fn is_a_table(&self, given: &Given<'_>, shape: Shape) -> Mistake {
+    fn is_a_table(&self, given: &Given<'_>, shape: Shape) -> ScenarioError {
         let wrong = given.bad_key(format!("`{}` is a table, so set its keys one by one", given.key));
         match shape {
             Shape::Table(spec) => {
@@ -71,13 +71,10 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     pub(in crate::scenario) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<Option<T>> {
         // Also if a setting overrides it: `ReadTable::close` asserts that every key is used.
         let written = self.table.and_then(|table| table.get(key));
-        let is_set = |given: &&Given<'_>| given.key.strip_prefix(self.prefix) == Some(key);
+        let spec = self.spec.keys.iter().find(|spec| spec.name == key).expect("only keys of the specification are used");
+        let is_set = |given: &&Given<'_>| given.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name));
         match self.settings.iter().rev().find(is_set) {
-            Some(given) => {
-                let spec = self.spec.keys.iter().find(|spec| spec.name == key);
-                let shape = spec.expect("only keys of the specification are used").shape;
-                as_written(given, shape, read).map(Some)
-            }
+            Some(given) => as_written(given, spec.shape, read).map(Some),
             None => written.map(|item| read(&item)).transpose(),
         }
     }

@@ -6,9 +6,9 @@ use std::ops::Range;
 use toml::de::DeValue;
 
 use crate::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
+use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::document::{KeyItem, ReadTable, TableEntry};
 use crate::scenario::format::tables::VARIANTS;
-use crate::scenario::mistake::{Mistake, Read, SourceText};
 use crate::scenario::reader::client_names::COUNT_MAX;
 
 /// A key and its value with their places.
@@ -39,11 +39,11 @@ impl<'a> Given<'a> {
         (self.key.clone(), self.value.clone())
     }
 
-    pub(in crate::scenario) fn bad_key(&self, message: impl Into<String>) -> Mistake {
+    pub(in crate::scenario) fn bad_key(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.key_span, message)
     }
 
-    pub(in crate::scenario) fn bad_value(&self, message: impl Into<String>) -> Mistake {
+    pub(in crate::scenario) fn bad_value(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.value_span, message)
     }
 
@@ -174,7 +174,7 @@ fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(Se
     Ok((SettingPart::Config(Owner::Broker, String::new()), given.clone()))
 }
 
-fn no_such_setting(given: &Given<'_>, hint: Hint) -> Mistake {
+fn no_such_setting(given: &Given<'_>, hint: Hint) -> ScenarioError {
     if let Some(variant) = nearest(&given.key, VARIANTS.keys.iter().map(|key| key.name)) {
         return given.bad_key(format!("there is no setting `{}`", given.key)).help(format!("did you mean `{variant}`?"));
     }
@@ -199,12 +199,12 @@ pub(in crate::scenario) struct Configured<'a> {
 
 impl Configured<'_> {
     /// A mistake in the combination of several keys. Points to the last value of the key that the error names, else to `table`.
-    pub(in crate::scenario) fn refuse(&self, table: Option<&ReadTable<'_>>, error: &ConfigError) -> Mistake {
+    pub(in crate::scenario) fn refuse(&self, table: Option<&ReadTable<'_>>, error: &ConfigError) -> ScenarioError {
         let is_named = |given: &&Given<'_>| matches!(error, ConfigError::BadValue { key, .. } if given.key == *key);
         match (self.given.iter().rev().find(is_named), table) {
             (Some(given), _) => given.bad_value(error.to_string()),
             (None, Some(table)) => table.bad(error.to_string()),
-            (None, None) => Mistake::without_text("--set", error.to_string()),
+            (None, None) => ScenarioError::without_text("--set", error.to_string()),
         }
     }
 
@@ -257,7 +257,7 @@ pub(in crate::scenario) fn configure<'a>(
     Ok(Configured { given, in_file, no_effect })
 }
 
-fn refused(pair: &Given<'_>, why: &str) -> Mistake {
+fn refused(pair: &Given<'_>, why: &str) -> ScenarioError {
     pair.bad_value(format!("`{}` cannot be `{}`: {why}", pair.key, pair.value))
 }
 
@@ -269,7 +269,7 @@ fn in_topic_units(synonym: &Synonym, pair: &Given<'_>) -> Read<String> {
     number.map(|number| number.to_string()).ok_or_else(|| refused(pair, "expected a whole number"))
 }
 
-fn unknown(owner: Owner, pair: &Given<'_>, hint: Hint) -> Mistake {
+fn unknown(owner: Owner, pair: &Given<'_>, hint: Hint) -> ScenarioError {
     let wrong = pair.bad_key(format!("Kafka has no {} key `{}`", owner.word(), pair.key));
     match hint {
         Hint::Nearest(key) => wrong.help(format!("did you mean `{key}`?")),

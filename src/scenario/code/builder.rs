@@ -6,8 +6,8 @@
 use toml::{Table, Value};
 
 use crate::scenario::code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TableKeys, TopicBuilder};
+use crate::scenario::error::ScenarioError;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
-use crate::scenario::mistake::Mistake;
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::amount::time_text;
 use crate::time::Duration;
@@ -29,7 +29,7 @@ use crate::time::Duration;
 ///     .toml("[network]\nlatency = [\"1ms\", \"20ms\"]")
 ///     .build()?;
 /// assert_eq!(scenario.cluster.brokers, 3);
-/// # Ok::<(), tribunal::Mistake>(())
+/// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 #[derive(Clone, Debug)]
 #[must_use]
@@ -111,7 +111,7 @@ impl ScenarioBuilder {
     }
 
     /// Errors: the first mistake; its `source_text` is the text of the scenario.
-    pub fn build(self) -> Result<Scenario, Mistake> {
+    pub fn build(self) -> Result<Scenario, ScenarioError> {
         let table = self.keys.into_table()?;
         Scenario::read(&text(table), &format!("{}.toml", self.name))
     }

@@ -2,8 +2,8 @@
 
 use toml::{Table, Value};
 
+use crate::scenario::error::{ScenarioError, SourceText};
 use crate::scenario::format::document::syntax;
-use crate::scenario::mistake::{Mistake, SourceText};
 use crate::scenario::reader::amount::time_text;
 use crate::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::time::Duration;
 #[derive(Clone, Debug, Default)]
 pub(in crate::scenario) struct TableKeys {
     pub(in crate::scenario) table: Table,
-    mistake: Option<Mistake>,
+    mistake: Option<ScenarioError>,
 }
 
 impl TableKeys {
@@ -55,7 +55,7 @@ impl TableKeys {
     }
 
     /// Errors: the first mistake in added TOML.
-    pub(in crate::scenario) fn into_table(self) -> Result<Table, Mistake> {
+    pub(in crate::scenario) fn into_table(self) -> Result<Table, ScenarioError> {
         self.mistake.map_or(Ok(self.table), Err)
     }
 }

@@ -10,8 +10,8 @@ use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use crate::config::nearest;
+use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::shape::{Shape, TableSpec};
-use crate::scenario::mistake::{Mistake, Read, SourceText};
 use crate::scenario::reader::amount;
 use crate::time::Duration;
 
@@ -27,7 +27,7 @@ pub(in crate::scenario) struct KeyItem<'a> {
 }
 
 impl<'a> KeyItem<'a> {
-    pub(in crate::scenario) fn bad(&self, message: impl Into<String>) -> Mistake {
+    pub(in crate::scenario) fn bad(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.span, message)
     }
 
@@ -51,7 +51,7 @@ impl<'a> KeyItem<'a> {
         }
     }
 
-    pub(in crate::scenario) fn wrong_type(&self, wanted: &str) -> Mistake {
+    pub(in crate::scenario) fn wrong_type(&self, wanted: &str) -> ScenarioError {
         let member = if self.is_member { "an element of " } else { "" };
         self.bad(format!("{member}`{}` must be {wanted}, not {}", self.key, self.kind()))
     }
@@ -187,12 +187,17 @@ impl<'a> ReadTable<'a> {
         span: Range<usize>,
         spec: &'static TableSpec,
     ) -> Read<Self> {
-        let opened = Self { source, span, spec, entries: entries(source, table), used: Cell::new(0) };
-        for entry in &opened.entries {
-            match spec.keys.iter().find(|key| key.name == entry.item.key) {
-                Some(key) => key.shape.check(&entry.item)?,
-                None => return Err(opened.unknown(entry)),
+        let mut opened = Self { source, span, spec, entries: Vec::new(), used: Cell::new(0) };
+        for mut entry in entries(source, table) {
+            let Some(key) = spec.keys.iter().find(|key| key.is_named(entry.item.key)) else { return Err(opened.unknown(&entry)) };
+            key.shape.check(&entry.item)?;
+            if let Some(former) = key.former_name.filter(|_| opened.has(key.name)) {
+                let twice =
+                    source.mistake(&entry.key_span, format!("`{former}` is the former name of `{}`, and both are set", key.name));
+                return Err(twice.help(format!("remove `{former}`")));
             }
+            entry.item.key = key.name;
+            opened.entries.push(entry);
         }
         let missing = spec.keys.iter().find(|key| key.is_required && !opened.has(key.name));
         match missing {
@@ -204,7 +209,7 @@ impl<'a> ReadTable<'a> {
         }
     }
 
-    fn unknown(&self, entry: &TableEntry<'a>) -> Mistake {
+    fn unknown(&self, entry: &TableEntry<'a>) -> ScenarioError {
         let name = entry.item.key;
         let wrong = |message: String| self.source.mistake(&entry.key_span, message);
         let unknown = wrong(format!("unknown key `{name}` in {}", self.spec.title));
@@ -217,7 +222,7 @@ impl<'a> ReadTable<'a> {
         }
     }
 
-    pub(in crate::scenario) fn bad(&self, message: impl Into<String>) -> Mistake {
+    pub(in crate::scenario) fn bad(&self, message: impl Into<String>) -> ScenarioError {
         self.source.mistake(&self.span, message)
     }
 
@@ -260,7 +265,7 @@ pub(in crate::scenario) fn parse<'a>(source: SourceText<'a>) -> Read<Spanned<DeT
 }
 
 /// The mistake for an error of the TOML parser.
-pub(in crate::scenario) fn syntax(source: SourceText<'_>, error: &toml::de::Error) -> Mistake {
+pub(in crate::scenario) fn syntax(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
     let span = error.span().unwrap_or(0..0);
     let wrong = source.mistake(&span, format!("this is not TOML: {}", error.message()));
     // What a word processor or a web page makes of ordinary characters looks the same, or nearly.

@@ -31,7 +31,7 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("loss", Shape::Table(&SHARE), "Loses messages."),
         may("delay", Shape::Table(&SLOW), "Delays messages."),
         may("duplicate", Shape::Table(&SHARE), "Delivers requests twice."),
-        may("answer", Shape::Text, crate::scenario::reader::answers::FORM),
+        may("response", Shape::Text, crate::scenario::reader::answers::FORM).formerly("answer"),
         may("clock-jump", Shape::Table(&JUMP), "Moves a wall clock."),
         may("clock-drift", Shape::Table(&DRIFT), "Changes the rate of a process's clocks."),
         may("disk", Shape::Table(&DISK_FAULT), "Makes disks fail."),
@@ -128,11 +128,11 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
             "The kinds to draw from. A kind that is listed twice is drawn twice as often.",
         ),
         may(
-            "spare",
+            "protect",
             Shape::Words(&["last-copy", "none"]),
             "Which disks lose nothing: that with the last in-sync copy of a partition, or with \"none\" only where the partition has several \
              replicas. Default: \"last-copy\".",
-        ),
+        ).formerly("spare"),
         may(
             "swarm",
             Shape::Truth,

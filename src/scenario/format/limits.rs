@@ -3,8 +3,8 @@
 //! A scenario within the limits runs on a developer's machine. `book/src/scenario-format.md` lists them.
 
 use crate::controller::CLUSTER_PARTITIONS_MAX;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::Scenario;
 
 /// Of the loads of all producers together.

@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use crate::config::{Key, Owner};
-use crate::scenario::format::shape::{Shape, TableSpec};
+use crate::scenario::format::shape::{KeySpec, Shape, TableSpec};
 use crate::scenario::format::tables::SCENARIO;
 
 /// The JSON Schema of scenario files.
@@ -89,7 +89,11 @@ fn kind(name: &str) -> Json {
 }
 
 fn table(spec: &TableSpec) -> Json {
-    let property = |key: &crate::scenario::format::shape::KeySpec| (key.name.to_owned(), described(key.doc, value(key.shape)));
+    let property = |key: &KeySpec| (key.name.to_owned(), described(key.doc, value(key.shape)));
+    // Editors suggest the keys of `properties`. A former name is valid, but must not be suggested.
+    let former = |key: &KeySpec| {
+        Some((format!("^{}$", key.former_name?), described(&format!("The former name of `{}`.", key.name), value(key.shape))))
+    };
     let required = spec.keys.iter().filter(|key| key.is_required).map(|key| text(key.name));
     object([
         ("description", text(spec.doc)),
@@ -97,6 +101,7 @@ fn table(spec: &TableSpec) -> Json {
         ("additionalProperties", Json::Truth(false)),
         ("required", Json::List(required.collect())),
         ("properties", Json::Object(spec.keys.iter().map(property).collect())),
+        ("patternProperties", Json::Object(spec.keys.iter().filter_map(former).collect())),
     ])
 }
 

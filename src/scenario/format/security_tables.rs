@@ -14,12 +14,13 @@ pub(in crate::scenario) const USER: TableSpec = TableSpec {
     keys: &[
         must("name", Shape::Text, "Its name; `*` for rights of everybody."),
         may(
-            "may",
+            "acls",
             RIGHTS,
             "What ACLs allow it: \"write topic orders\", \"read,describe group pack*\", \"create cluster\", \
              \"write transactional-id t1 from 10.0.0.7\".",
-        ),
-        may("may-not", RIGHTS, "What ACLs deny it, in the same form. They win over all that allow."),
+        )
+        .formerly("may"),
+        may("deny-acls", RIGHTS, "What ACLs deny it, in the same form. They win over all that allow.").formerly("may-not"),
         may("super", Shape::Truth, "Whether it may do everything (`super.users`). Default: false."),
     ],
 };

@@ -3,8 +3,8 @@
 use toml::de::DeValue;
 
 use crate::config::{Owner, nearest};
+use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
-use crate::scenario::mistake::Read;
 use crate::scenario::reader::amount;
 
 #[derive(Clone, Copy, Debug)]
@@ -60,16 +60,29 @@ pub(in crate::scenario) struct KeySpec {
     pub is_required: bool,
     /// One sentence for the schema and for messages.
     pub doc: &'static str,
+    /// The name of the key in earlier releases. The reader accepts it, but messages and documentation do not mention it.
+    pub former_name: Option<&'static str>,
+}
+
+impl KeySpec {
+    pub(in crate::scenario) const fn formerly(self, name: &'static str) -> Self {
+        Self { former_name: Some(name), ..self }
+    }
+
+    /// Returns whether `name` is the current or the former name of the key.
+    pub(in crate::scenario) fn is_named(&self, name: &str) -> bool {
+        self.name == name || self.former_name == Some(name)
+    }
 }
 
 /// An optional key.
 pub(in crate::scenario) const fn may(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
-    KeySpec { name, shape, is_required: false, doc }
+    KeySpec { name, shape, is_required: false, doc, former_name: None }
 }
 
 /// A required key.
 pub(in crate::scenario) const fn must(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
-    KeySpec { name, shape, is_required: true, doc }
+    KeySpec { name, shape, is_required: true, doc, former_name: None }
 }
 
 impl Shape {

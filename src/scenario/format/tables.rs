@@ -55,10 +55,11 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
             "`fast` (times divided by ten, tiny segments; the default) or `kafka` (Kafka's defaults).",
         ),
         may(
-            "luck",
+            "randomness",
             Shape::Words(&["seeded", "none"]),
             "`none` gives every choice that is not pinned its quiet answer. Default: `seeded`.",
-        ),
+        )
+        .formerly("luck"),
         may(
             "heal-time",
             Shape::Time,
@@ -146,7 +147,7 @@ pub(in crate::scenario) const NETWORK: TableSpec = TableSpec {
     doc: "The latency of messages.",
     keys: &[
         may("latency", TIMES, "The shortest and the longest latency. Default: [\"0.5ms\", \"10ms\"]."),
-        may("latency-quiet", Shape::Time, "The latency with `luck = \"none\"`. Default: 1ms."),
+        may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: 1ms."),
         may("between", Shape::Tables(&BETWEEN), "Other latencies between two racks, or within one."),
     ],
 };
@@ -157,20 +158,20 @@ pub(in crate::scenario) const BETWEEN: TableSpec = TableSpec {
     keys: &[
         must("racks", Shape::Pair(&Shape::Text), "The two racks; the same one twice for messages within it."),
         must("latency", TIMES, "The shortest and the longest latency."),
-        may("latency-quiet", Shape::Time, "The latency with `luck = \"none\"`. Default: the shortest."),
+        may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: the shortest."),
     ],
 };
 
 pub(in crate::scenario) const DISK: TableSpec = TableSpec {
     title: "[disk]",
-    doc: "The latency of disk calls: the shortest and the longest, and the one with `luck = \"none\"`.",
+    doc: "The latency of disk calls: the shortest and the longest, and the one with `randomness = \"none\"`.",
     keys: &[
         may("write", TIMES, "An append, truncate, rename or delete. Default: [\"5us\", \"20us\"]."),
-        may("write-quiet", Shape::Time, "The same with `luck = \"none\"`. Default: 10us."),
+        may("write-quiet", Shape::Time, "The same with `randomness = \"none\"`. Default: 10us."),
         may("read", TIMES, "A read. Default: [\"2us\", \"10us\"]."),
-        may("read-quiet", Shape::Time, "The same with `luck = \"none\"`. Default: 5us."),
+        may("read-quiet", Shape::Time, "The same with `randomness = \"none\"`. Default: 5us."),
         may("sync", TIMES, "A sync. Default: [\"200us\", \"3ms\"]."),
-        may("sync-quiet", Shape::Time, "The same with `luck = \"none\"`. Default: 500us."),
+        may("sync-quiet", Shape::Time, "The same with `randomness = \"none\"`. Default: 500us."),
     ],
 };
 

@@ -17,9 +17,9 @@ use crate::protocol::{
     RemoveRaftVoterRequest, Request, UpdateFeaturesRequest,
 };
 use crate::scenario::changes::settings::{Given, configure};
+use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::ADMIN;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::Cluster;
 use crate::scenario::reader::amount;
 use crate::scenario::reader::topics::{created, topic_name};
@@ -263,7 +263,7 @@ impl<'a> CommandReader<'_, 'a> {
         self.partition(text).map(|named| (named.topic, Some(named.partition)))
     }
 
-    fn misused(&self, command: &str) -> crate::scenario::Mistake {
+    fn misused(&self, command: &str) -> crate::scenario::ScenarioError {
         if let Some((_, example)) = COMMANDS.iter().find(|(known, _)| *known == command) {
             return self.item.bad(format!("wrong arguments for `{command}`")).help(format!("write \"{example}\""));
         }

@@ -2,8 +2,8 @@
 
 use crate::config::nearest;
 use crate::error::ErrorCode;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::answer_model::{AnswerHarm, AnswerSpec};
 use crate::scenario::parts::fault_model::FaultAction;
 use crate::scenario::reader::amount;

@@ -1,9 +1,9 @@
 //! Reads `[chaos]`: random faults.
 
 use crate::config::nearest;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::fault_tables::CHAOS;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::fault_model::{Chaos, ChaosKind};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::timing::pair;
@@ -95,10 +95,10 @@ pub(in crate::scenario) fn chaos(root: &ReadTable<'_>, scope: &NamesInScope) -> 
     if kinds.is_empty() {
         return Err(item.bad("`kinds` must not be empty"));
     }
-    let spares_single_copies = table.or("spare", true, |item| match item.text()? {
+    let spares_single_copies = table.or("protect", true, |item| match item.text()? {
         "last-copy" => Ok(true),
         "none" => Ok(false),
-        _ => Err(item.bad("`spare` is \"last-copy\" or \"none\"")),
+        _ => Err(item.bad("`protect` must be \"last-copy\" or \"none\"")),
     })?;
     let is_swarm = table.or("swarm", false, KeyItem::truth)?;
     table.close();

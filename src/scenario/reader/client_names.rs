@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 use crate::config::Owner;
 use crate::ids::ProcessId;
 use crate::scenario::changes::settings::Settings;
+use crate::scenario::error::Read;
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::document::{KeyItem, ReadTable};
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::Scenario;
 
 /// Whether no client may have this name.

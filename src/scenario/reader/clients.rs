@@ -12,12 +12,12 @@ use crate::ids::{Offset, PartitionIndex};
 use crate::protocol::{NamedPartition, OffsetToCommit};
 use crate::scenario::changes::overlay::{Settable, SortedSettings, TableOverlay, rate, time};
 use crate::scenario::changes::settings::{Given, Settings, configure};
+use crate::scenario::error::Read;
 use crate::scenario::format::client_tables::{
     CONSUMED_OFFSETS, HEADER, LOAD, PRODUCER, SEND, TRANSACTION_COMMAND, TRANSACTIONS, WRITES,
 };
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::PARTITIONS_MAX;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::{Load, ProducerSpec};
 use crate::scenario::reader::amount;
 use crate::scenario::reader::applications::WRITING;

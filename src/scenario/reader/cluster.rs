@@ -1,11 +1,12 @@
 //! Reads `[cluster]`, `[[servers]]` and `[variants]`.
 
 use crate::config::{BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants};
+use crate::event::counted;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
 use crate::scenario::changes::settings::{Settings, configure};
+use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::{CLUSTER, SERVER, VARIANTS};
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::{Cluster, ServerSpec};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Instant;
@@ -124,13 +125,8 @@ fn racks(table: &ReadTable<'_>, key: &str, count: u16, what: &str) -> Read<Vec<S
     if racks.len() == usize::from(count) {
         return Ok(racks);
     }
-    let plural = |count: usize| if count == 1 { "" } else { "s" };
-    let wrong = format!("`{key}` has {} rack{}, but there {}", racks.len(), plural(racks.len()), there_are(count, what));
+    let wrong = format!("`{key}` has {}, but the cluster has {}", counted(racks.len(), "rack"), counted(count, what));
     Err(item.bad(wrong).help(format!("every {what} needs one")))
-}
-
-fn there_are(count: u16, what: &str) -> String {
-    if count == 1 { format!("is 1 {what}") } else { format!("are {count} {what}s") }
 }
 
 pub(in crate::scenario) fn servers(

@@ -2,8 +2,8 @@
 
 use crate::check::Counts;
 use crate::config::nearest;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::{Comparison, CountSpec};
 
 /// `<=` comes before `<`, since the first sign that matches is taken.

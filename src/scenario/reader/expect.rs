@@ -2,9 +2,9 @@
 
 use crate::check::CLAIMS;
 use crate::scenario::changes::settings::Given;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::{EXPECT, RULE};
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::{Expectation, RuleBlock, Scenario};
 use crate::scenario::reader::counts::counts;
 

@@ -6,9 +6,9 @@
 //! Invariant: a pause, cut, loss, delay, duplication, drift, disk fault or harm to answers ends within the run, or the file says that it never ends.
 
 use crate::event::CrashKind;
+use crate::scenario::error::{LineCounter, Read, ScenarioError};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::fault_tables::{DRIFT, DRIFT_MAX, FAULT, JUMP};
-use crate::scenario::mistake::{LineCounter, Mistake, Read};
 use crate::scenario::parts::fault_model::{FaultAction, FaultSpec, Target, When};
 use crate::scenario::reader::answers::answer;
 use crate::scenario::reader::disk_faults::{disk, lose_file};
@@ -31,7 +31,7 @@ const ACTIONS: [(&str, Ending); 19] = [
     ("loss", Ending::Heal),
     ("delay", Ending::Heal),
     ("duplicate", Ending::Heal),
-    ("answer", Ending::Heal),
+    ("response", Ending::Heal),
     ("clock-jump", Ending::None),
     ("clock-drift", Ending::Heal),
     ("disk", Ending::Heal),
@@ -172,7 +172,7 @@ fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> R
         "pause" => (FaultAction::Pause { targets: several(AllowedTargets::Any)? }, named("pause")?),
         "loss" | "duplicate" => share(item, scope)?,
         "delay" => delay(item, scope)?,
-        "answer" => answer(item, scope)?,
+        "response" => answer(item, scope)?,
         "clock-jump" => clock_jump(item, scope)?,
         "clock-drift" => clock_drift(item, scope)?,
         "disk" => disk(item, scope)?,
@@ -255,7 +255,7 @@ fn end(
     }
 }
 
-fn misplaced(item: &KeyItem<'_>, action: &KeyItem<'_>, ending: Ending) -> Mistake {
+fn misplaced(item: &KeyItem<'_>, action: &KeyItem<'_>, ending: Ending) -> ScenarioError {
     let wrong = item.bad(format!("`{}` does not go with `{}`", item.key, action.key));
     match ending.key() {
         Some(key) => wrong.help(format!("`{}` ends by `{key}`", action.key)),

@@ -3,9 +3,9 @@
 //! Invariant: a guide does not change a run. The text of a scenario in its trace is without it, see [`crate::scenario::format::canonical`].
 
 use crate::scenario::changes::settings::Given;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::shape::{Shape, TableSpec, may, must};
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::fault_model::When;
 use crate::scenario::parts::guide_model::{MomentSpec, QuestionSpec};
 use crate::scenario::reader::measure::{self, measure};

@@ -1,9 +1,9 @@
 //! Reads the faults of links: `cut`, `loss`, `delay` and `duplicate` of `[[faults]]`. The texts are part of the trace, so they
 //! count in the trace hash.
 
+use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::fault_tables::{SHARE, SLOW};
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::fault_model::{FaultAction, MessageSpec, Role, Target};
 use crate::scenario::reader::messages::api_of;
 use crate::scenario::reader::scope::NamesInScope;

@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use toml::{Table, Value};
 
 use crate::event::FaultIndex;
+use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::canonical::normalized;
 use crate::scenario::format::document::{KeyItem, ReadTable, parse};
 use crate::scenario::format::region_tables::LINE;
 use crate::scenario::format::tables::SCENARIO;
-use crate::scenario::mistake::{Mistake, Read, SourceText};
 use crate::scenario::parts::geography::Line;
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::read::check_size;
@@ -28,7 +28,7 @@ pub struct ScenarioFile {
 
 impl Scenario {
     /// Reads the scenarios of two clusters with a line between them. Errors: the first mistake; both have one name.
-    pub fn read_pair([first, second]: &[ScenarioFile; 2]) -> Result<[Self; 2], Mistake> {
+    pub fn read_pair([first, second]: &[ScenarioFile; 2]) -> Result<[Self; 2], ScenarioError> {
         let first_name = cluster_name(first, None)?;
         let second_name = cluster_name(second, Some((&first_name, &first.name)))?;
         let mut pair = [beside(first, &second_name)?, beside(second, &first_name)?];

@@ -6,9 +6,9 @@
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::nearest;
 use crate::ids::{BrokerId, ProcessId};
+use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::fault_tables::CHOICE;
-use crate::scenario::mistake::{Mistake, Read, SourceText};
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::messages::{MESSAGE_WORDS, MESSAGES, api_of};
 use crate::scenario::reader::scope::NamesInScope;
@@ -18,11 +18,11 @@ const WORLD: &str = "world";
 
 impl Scenario {
     /// Reads a pinned choice in the form of `--choose`.
-    pub fn pin(&self, text: &str) -> Result<Pin, Mistake> {
+    pub fn pin(&self, text: &str) -> Result<Pin, ScenarioError> {
         let whole = 0..text.len();
         parse(&NamesInScope::of(self), text).map_err(|(message, help)| {
             let mistake = SourceText::new("--choose", text).mistake(&whole, message);
-            Mistake { help: Some(help), ..mistake }
+            ScenarioError { help: Some(help), ..mistake }
         })
     }
 

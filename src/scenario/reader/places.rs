@@ -1,8 +1,8 @@
 //! Regions and clusters as the targets of faults: `west`, `region(west)`, `west/b1`.
 
 use crate::ids::ProcessId;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
-use crate::scenario::mistake::Read;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::target::AllowedTargets;
 
@@ -50,7 +50,7 @@ pub(in crate::scenario) fn within_cluster<'t>(scope: &NamesInScope, item: &KeyIt
     }
 }
 
-fn of_other_cluster(item: &KeyItem<'_>, cluster: &str) -> crate::scenario::Mistake {
+fn of_other_cluster(item: &KeyItem<'_>, cluster: &str) -> crate::scenario::ScenarioError {
     let wrong = item.bad(format!("`{}` belongs to the other cluster", item.written()));
     wrong.help(format!("write this fault into the scenario of `{cluster}`; here only the line to it can be struck"))
 }

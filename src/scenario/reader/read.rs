@@ -8,11 +8,11 @@ use crate::choice::Luck;
 use crate::client::admin::AdminSetup;
 use crate::config::{Profile, Value};
 use crate::scenario::changes::settings::{Given, Settings};
+use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::canonical::normalized;
 use crate::scenario::format::document::{KeyItem, ReadTable, parse};
 use crate::scenario::format::limits;
 use crate::scenario::format::tables::{EDITION_MAX, SCENARIO};
-use crate::scenario::mistake::{Mistake, Read, SourceText};
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::{Expectation, Functions, Scenario, ScenarioKind};
 use crate::scenario::reader::admin::{admin, topic_sizes, without_effect};
@@ -52,19 +52,19 @@ const KIND_VALUES: [ScenarioKind; 7] = [
 
 impl Scenario {
     /// Reads a scenario from its text. `file_name` is its name in mistakes. Errors: the first mistake.
-    pub fn read(text: &str, file_name: &str) -> Result<Self, Mistake> {
+    pub fn read(text: &str, file_name: &str) -> Result<Self, ScenarioError> {
         read_with(text, file_name, &[])
     }
 
     /// Reads a scenario from a file. Errors: the first mistake, or why the file cannot be read.
-    pub fn load(path: &Path) -> Result<Self, Mistake> {
+    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let file = ScenarioFile::load(path)?;
         Self::read(&file.text, &file.name)
     }
 
     /// The scenario with settings in the form of `--set KEY=VALUE`: a variant, a server key, `topic.NAME.KEY`, `producer.ID.KEY` or
     /// `consumer.ID.KEY`. They override the settings that it already has. Errors: the first mistake, which points into `KEY=VALUE`.
-    pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, Mistake> {
+    pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
         let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
         read_with(&self.text, &self.file, &all)
     }
@@ -72,9 +72,9 @@ impl Scenario {
 
 impl ScenarioFile {
     /// Errors: why the file cannot be read.
-    pub fn load(path: &Path) -> Result<Self, Mistake> {
+    pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let name = path.display().to_string();
-        let wrong = |message: &str| Mistake::without_text(&name, message.to_owned());
+        let wrong = |message: &str| ScenarioError::without_text(&name, message.to_owned());
         let unreadable = |error: &std::io::Error| wrong(&format!("cannot be read: {error}"));
         if path.is_dir() {
             return Err(wrong("is a directory, and a scenario is a TOML file").help("name a file in it"));
@@ -124,10 +124,10 @@ fn too_large() -> String {
 /// Errors: the text is too large, or empty.
 pub(in crate::scenario) fn check_size(text: &str, file: &str) -> Read<()> {
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > BYTES_MAX {
-        return Err(Mistake::without_text(file, too_large()));
+        return Err(ScenarioError::without_text(file, too_large()));
     }
     if text.trim().is_empty() {
-        let empty = Mistake::without_text(file, "is empty".to_owned());
+        let empty = ScenarioError::without_text(file, "is empty".to_owned());
         return Err(empty.help("a scenario has at least a `name`, a `duration` and a [cluster]"));
     }
     Ok(())
@@ -253,7 +253,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         duration,
         edition,
         profile,
-        luck: root.or("luck", Luck::Seeded, luck)?,
+        luck: root.or("randomness", Luck::Seeded, luck)?,
         heal_time: root.or("heal-time", heal_time(profile), KeyItem::time)?,
         variants,
         functions: Functions::default(),

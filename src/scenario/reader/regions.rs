@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use crate::config::nearest;
 use crate::ids::ProcessId;
+use crate::scenario::error::{Read, ScenarioError};
 use crate::scenario::format::document::{KeyItem, ReadTable, TableEntry};
 use crate::scenario::format::region_tables::{LINE, REGION};
 use crate::scenario::format::tables::{CLUSTER, NETWORK};
-use crate::scenario::mistake::{Mistake, Read};
 use crate::scenario::parts::geography::{Geography, Line, Region};
 use crate::scenario::parts::model::{Cluster, ConsumerSpec};
 use crate::scenario::reader::client_names::{ADMIN_ID, is_reserved};
@@ -186,7 +186,7 @@ fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
 /// Errors: a distance leads to no other place.
 fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read<()> {
     let other = entry.item.key;
-    let wrong = |message: String| -> Mistake { entry.item.source.mistake(&entry.key_span, message) };
+    let wrong = |message: String| -> ScenarioError { entry.item.source.mistake(&entry.key_span, message) };
     if other == own {
         let wrong = wrong(format!("the region `{own}` cannot have a distance to itself"));
         return Err(wrong.help("remove it: within a region messages take the `latency` of [network]"));

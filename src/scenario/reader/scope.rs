@@ -3,8 +3,8 @@
 use crate::config::{BrokerConfig, nearest};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
 use crate::ids::{BrokerId, PartitionIndex, ProcessId};
+use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::geography::Geography;
 use crate::scenario::parts::model::Scenario;
 use crate::scenario::parts::security_model::UserSpec;
@@ -195,7 +195,7 @@ impl NamesInScope {
         Ok((topic.to_owned(), PartitionIndex(partition)))
     }
 
-    fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::scenario::Mistake {
+    fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::scenario::ScenarioError {
         let wrong = item.bad(format!("there is no topic `{topic}`"));
         let names = self.topics.iter().map(|(name, _)| name.as_str());
         match nearest(topic, names.clone()) {
@@ -228,7 +228,7 @@ impl NamesInScope {
         Err(self.past_the_end(item, &what))
     }
 
-    fn past_the_end(&self, item: &KeyItem<'_>, what: &str) -> crate::scenario::Mistake {
+    fn past_the_end(&self, item: &KeyItem<'_>, what: &str) -> crate::scenario::ScenarioError {
         item.bad(format!("{what}, but the run ends at {}s", seconds(self.end)))
             .help("increase `duration`, or choose an earlier time")
     }

@@ -7,10 +7,10 @@ use crate::protocol::{
 };
 use crate::scenario::changes::overlay::TableOverlay;
 use crate::scenario::changes::settings::{Given, Settings};
+use crate::scenario::error::{Read, ScenarioError};
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::security_tables::{CERTIFICATE, USER};
-use crate::scenario::mistake::{Mistake, Read};
 use crate::scenario::parts::fault_model::FaultAction;
 use crate::scenario::parts::security_model::{Holder, Security, SecurityFault, UserSpec, Validity};
 use crate::scenario::reader::client_names::names_of;
@@ -34,13 +34,13 @@ pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, 
         let given = settings.of_security("user", name);
         refuse_key(&given, "name")?;
         let over = TableOverlay::new(&USER, Some(&table), "", &given)?;
-        let mut acls = over.or("may", Vec::new(), |item| rights(item, name, true))?;
-        acls.extend(over.or("may-not", Vec::new(), |item| rights(item, name, false))?);
+        let mut acls = over.or("acls", Vec::new(), |item| rights(item, name, true))?;
+        acls.extend(over.or("deny-acls", Vec::new(), |item| rights(item, name, false))?);
         #[allow(clippy::redundant_closure_for_method_calls, reason = "the method alone is not generic over the lifetime")]
         let user = UserSpec { name: name.to_owned(), is_super: over.or("super", false, |item| item.truth())?, acls };
         table.close();
         if user.is_super && name == WILDCARD {
-            return Err(item.bad("`super.users` has no wildcard").help("may = [\"all topic *\", \"all group *\"]"));
+            return Err(item.bad("`super.users` has no wildcard").help("acls = [\"all topic *\", \"all group *\"]"));
         }
         if user.is_super {
             let separator = if config.super_users.is_empty() { "" } else { ";" };
@@ -124,7 +124,7 @@ fn right(item: &KeyItem<'_>, words: &[&str], user: &str, allows: bool) -> Read<V
     operations.split(',').map(acl).collect()
 }
 
-fn unknown<'w>(item: &KeyItem<'_>, what: &str, word: &str, known: impl Iterator<Item = &'w str> + Clone) -> Mistake {
+fn unknown<'w>(item: &KeyItem<'_>, what: &str, word: &str, known: impl Iterator<Item = &'w str> + Clone) -> ScenarioError {
     item.bad(format!("`{word}` is no {what}")).help(advice(word, known))
 }
 

@@ -2,9 +2,9 @@
 
 use crate::client::service::ServiceSetup;
 use crate::config::Variants;
+use crate::scenario::error::Read;
 use crate::scenario::format::client_tables::SERVICE;
 use crate::scenario::format::document::ReadTable;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::ServiceSpec;
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Instant;

@@ -2,8 +2,8 @@
 
 use crate::config::nearest;
 use crate::ids::ProcessId;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::fault_model::{Role, Target};
 use crate::scenario::reader::places::{place, within_cluster};
 use crate::scenario::reader::scope::NamesInScope;

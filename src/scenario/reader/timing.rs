@@ -1,10 +1,10 @@
 //! Reads `[network]`, `[disk]` and `[[clocks]]`: the latencies of messages and disk calls, and clocks that are wrong.
 
 use crate::choice::Odds;
+use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
 use crate::scenario::format::fault_tables::DRIFT_MAX;
 use crate::scenario::format::tables::{BETWEEN, CLOCK, DISK, NETWORK};
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::{ClockSpec, DiskSpec, NetworkSpec};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Duration;

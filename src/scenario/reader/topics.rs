@@ -6,10 +6,10 @@ use crate::ids::{BrokerId, BrokerSet};
 use crate::protocol::NewTopic;
 use crate::scenario::changes::overlay::{Settable, SortedSettings, TableOverlay};
 use crate::scenario::changes::settings::{Given, Settings, configure};
+use crate::scenario::error::{Read, ScenarioError};
 use crate::scenario::format::client_tables::{CONSUMER, PRODUCER};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::format::tables::{PARTITIONS_MAX, TOPIC};
-use crate::scenario::mistake::{Mistake, Read};
 use crate::scenario::parts::model::Cluster;
 
 const SETTABLE: Settable =
@@ -101,7 +101,7 @@ fn replication_factor(item: &KeyItem<'_>, cluster: &Cluster) -> Read<u16> {
     if factor <= cluster.brokers { Ok(factor) } else { Err(too_many_replicas(item, u64::from(factor), cluster)) }
 }
 
-fn too_many_replicas(item: &KeyItem<'_>, factor: u64, cluster: &Cluster) -> Mistake {
+fn too_many_replicas(item: &KeyItem<'_>, factor: u64, cluster: &Cluster) -> ScenarioError {
     let wrong = item.bad(format!("{factor} replicas need {factor} brokers, but there {}", brokers(cluster)));
     wrong.help("a broker has at most one replica of a partition")
 }

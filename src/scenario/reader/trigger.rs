@@ -2,8 +2,8 @@
 
 use crate::event::GroupState;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
+use crate::scenario::error::Read;
 use crate::scenario::format::document::KeyItem;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::fault_model::{ClientAction, Trigger};
 use crate::scenario::reader::scope::NamesInScope;
 

@@ -6,9 +6,9 @@
 use std::borrow::Cow;
 
 use crate::scenario::changes::settings::{Given, value};
+use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
 use crate::scenario::format::tables::VARY;
-use crate::scenario::mistake::Read;
 use crate::scenario::parts::model::{Scenario, Vary};
 use crate::scenario::reader::read::read_drawn;
 

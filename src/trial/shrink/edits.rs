@@ -106,7 +106,7 @@ fn variations(value: &Value, removes: bool, simpler: &dyn Fn(&Value) -> Vec<Valu
         Value::Table(table) => {
             for (key, inner) in table {
                 // A run without luck is easier to understand than one with the luck of an unwritten seed.
-                let is_kept = ["seed", "name", "luck"].contains(&key.as_str());
+                let is_kept = ["seed", "name", "randomness", "luck"].contains(&key.as_str());
                 if removes && !is_kept {
                     let rest: Table =
                         table.iter().filter(|(other, _)| *other != key).map(|(key, value)| (key.clone(), value.clone())).collect();

@@ -394,7 +394,8 @@ impl Search<'_> {
     fn leave_luck_out(&mut self) {
         let with_luck = (self.best.clone(), self.events);
         let mut without = self.best.clone();
-        without.0.insert("luck".to_owned(), Value::String("none".to_owned()));
+        without.0.remove("luck");
+        without.0.insert("randomness".to_owned(), Value::String("none".to_owned()));
         if self.keep_first(std::slice::from_ref(&without)) || self.keep_first(&edits::with_moved_fault(&without)) {
             self.best.0.remove("seed");
             self.remove();

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use tribunal::event::counted;
 use tribunal::event::{Acks, ApiKey, ClientFact, Event, Fact, NetworkFact};
 use tribunal::ids::{Digest, ProcessId, SendId};
 use tribunal::scenario::{Geography, Region};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Names, Trace};
-
-use super::output::count;
 
 pub(crate) struct DistanceCosts<'s> {
     geography: &'s Geography,
@@ -98,7 +97,7 @@ impl<'s> DistanceCosts<'s> {
     pub(crate) fn costs_text(&self) -> String {
         let client = |process: &ProcessId| format!("{} in {}", self.names.process(*process), self.place(*process));
         let writes = self.writes.iter().map(|((producer, leader), Writes { acks, times })| {
-            let (time, acks, number) = (millis(median(times)), acks.text(), count(times.len() as u64, "record"));
+            let (time, acks, number) = (millis(median(times)), acks.text(), counted(times.len(), "record"));
             format!("\n  {} writes in {time} with {acks} to a leader in {leader} ({number})", client(producer))
         });
         let reads = self.reads.iter().map(|(consumer, Reads { batches, ages })| {

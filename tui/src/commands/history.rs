@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use tribunal::check::Promises;
 use tribunal::event::Event;
+use tribunal::event::counted;
 use tribunal::history::{self, Anomaly, History, HistoryError, JudgeOptions, Judgement, ReadHistory, Standing, Validity};
 use tribunal_tui::files;
 
@@ -78,8 +79,8 @@ fn print(history: &History, judgement: &Judgement, error: Option<&HistoryError>)
     let part = error.map_or_else(String::new, |error| format!(" before line {}", error.line));
     let facts = format!(
         "{}{part} · {} acknowledged, {} failed, {} unknown · {} read",
-        output::count(counts.operations, "operation"),
-        output::count(counts.acknowledged, "record"),
+        counted(counts.operations, "operation"),
+        counted(counts.acknowledged, "record"),
         counts.failed,
         counts.unknown,
         counts.read,

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
+use tribunal::event::counted;
 
 use super::explore::file::{ReadResults, read};
 use super::explore::report::Report;
@@ -21,7 +22,7 @@ pub(crate) struct Merge {
     #[arg(required = true)]
     files: Vec<PathBuf>,
     /// Print all rare situations, and in how many runs they were reached.
-    #[arg(long)]
+    #[arg(long = "coverage", alias = "marks")]
     marks: bool,
     /// One JSON object instead of text.
     #[arg(long)]
@@ -63,11 +64,7 @@ impl Merge {
                 let listed = planned.filter(|seed| !batch.done.contains(seed)).take(LISTED_MAX);
                 let listed: Vec<String> = listed.map(|seed| seed.to_string()).collect();
                 let more = if missing > listed.len() as u64 { ", …" } else { "" };
-                output::line(&format!(
-                    "\n! {} of {count} did not run: {}{more}",
-                    output::count(missing, "seed"),
-                    listed.join(", ")
-                ))?;
+                output::line(&format!("\n! {} of {count} did not run: {}{more}", counted(missing, "seed"), listed.join(", ")))?;
             }
         }
         // Runs that are missing have proven nothing.
@@ -97,10 +94,7 @@ impl Joined {
             all.notes.push(format!("all runs of {name} are in another file as well, and count once"));
         } else if again > 0 {
             let help = "searches that are joined have different seeds: `--seeds A..B`, or `--shard I/N`";
-            return Err(Problem::with_help(
-                format!("{name} has {} that another file has as well", output::count(again as u64, "run")),
-                help,
-            ));
+            return Err(Problem::with_help(format!("{name} has {} that another file has as well", counted(again, "run")), help));
         } else {
             all.batch.add(&read.batch);
         }

@@ -9,6 +9,7 @@ mod dump;
 mod explain;
 mod explore;
 mod export;
+mod help;
 mod history;
 mod json;
 mod learn;
@@ -33,13 +34,12 @@ mod watch;
 
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use problem::Problem;
 
-/// A Kafka you can put on trial.
 #[derive(Parser, Debug)]
-#[command(name = "tribunal", version, about, after_help = stories::ways_in())]
+#[command(name = "tribunal", version, after_help = stories::ways_in())]
 struct Arguments {
     #[command(subcommand)]
     command: Option<ProgramCommand>,
@@ -47,45 +47,45 @@ struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum ProgramCommand {
-    /// Run a scenario: its events, the checks, the verdict.
+    /// Run a scenario and report what happened
     Run(run::Run),
-    /// Step through a run, forwards and backwards, or print one frame of it.
+    /// Step through a run in the terminal, forward and backward
     Watch(watch::Watch),
-    /// Show a run in the browser, from this program.
+    /// Step through a run in the browser
     Open(open::Open),
-    /// Print the chain of causes of a step, with source lines.
+    /// Print the chain of events that caused a step
     Explain(explain::Explain),
-    /// Write a part of a run as a recording for asciinema's players or for Perfetto, or one frame as a picture or text.
+    /// Export a run as an image, an animation or a Perfetto trace
     Export(export::Export),
-    /// Run many seeds; print distinct failures with the commands that reproduce them.
+    /// Run a scenario with many seeds and list the distinct failures
     Explore(explore::Explore),
-    /// Join the results of searches that ran in several places.
+    /// Combine the results of searches from several machines
     Merge(merge::Merge),
-    /// Make a failing run small, and print it as a scenario.
+    /// Reduce a failing run to a minimal scenario
     Shrink(shrink::Shrink),
-    /// Run famous failures as they happened, and under the rules that prevent them.
+    /// Replay well-known Kafka failures, with and without their fixes
     Museum(museum::Museum),
-    /// Print the files on a server's disk at some step: segments, batches, indexes, checkpoints.
+    /// Print a broker's segments, indexes and checkpoints at a step
     Dump(dump::Dump),
-    /// Check a saved trace, or a history of Jepsen's tests of Kafka.
+    /// Check a saved trace or a Jepsen history
     Check(check::CheckTrace),
-    /// Print the first event in which two traces differ.
+    /// Print the first event at which two traces differ
     Diff(diff::Diff),
-    /// Check determinism: compare hosts and processes.
+    /// Verify that a scenario runs deterministically
     Verify(verify::Verify),
-    /// Control three simulated brokers from a prompt, with Kafka's own command lines and faults.
+    /// Use Kafka's command-line tools on three simulated brokers
     Shell(shell::Shell),
-    /// Let Kafka clients connect to a simulated cluster, and crash, cut or pause its brokers under them.
+    /// Start a cluster that real Kafka clients can connect to
     Serve(serve::Serve),
-    /// Run your application against a simulated cluster, under the faults of a scenario, and judge what became of its records.
+    /// Run your application under faults and check its records
     Test(test::Test),
-    /// Run a session of `serve` or `test` again, without its applications.
+    /// Replay a session of `serve` or `test` without the applications
     Replay(replay::ReplaySession),
-    /// Print a chapter of the book, or the list of chapters.
+    /// Read the book
     Book(book::Book),
-    /// Take the course: exercises that are graded from runs.
+    /// Take the course, with automatically graded exercises
     Learn(learn::Learn),
-    /// Print the JSON Schema of the scenario format, for editors.
+    /// Print the JSON Schema of the scenario format
     Schema,
 }
 
@@ -98,13 +98,14 @@ pub(crate) enum ExitVerdict {
 }
 
 pub(crate) fn run() -> ExitCode {
-    let arguments = match Arguments::try_parse() {
-        Ok(arguments) => arguments,
-        Err(refusal) => {
-            let _ = refusal.print();
-            return ExitCode::from(if refusal.use_stderr() { 2 } else { 0 });
-        }
-    };
+    let arguments =
+        match help::grouped(Arguments::command()).try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches)) {
+            Ok(arguments) => arguments,
+            Err(refusal) => {
+                let _ = refusal.print();
+                return ExitCode::from(if refusal.use_stderr() { 2 } else { 0 });
+            }
+        };
     let result = match arguments.command {
         None => stories::browse(),
         Some(ProgramCommand::Run(command)) => command.execute(),

@@ -41,7 +41,4 @@ pub(crate) fn in_line(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(escape).collect())
 }
 
-/// `1 seed`, `2 seeds`.
-pub(crate) fn count(number: u64, thing: &str) -> String {
-    if number == 1 { format!("1 {thing}") } else { format!("{number} {thing}s") }
-}
+pub(crate) use tribunal::event::counted as count;

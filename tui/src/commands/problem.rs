@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::ops::Range;
 
 use annotate_snippets::{AnnotationKind, Group, Level, Renderer, Snippet};
-use tribunal::scenario::Mistake;
+use tribunal::scenario::ScenarioError;
 use tribunal::trace::keys::is_plain;
 
 use super::output::shown;
@@ -62,8 +62,8 @@ impl Problem {
     }
 }
 
-impl From<Mistake> for Problem {
-    fn from(mistake: Mistake) -> Self {
+impl From<ScenarioError> for Problem {
+    fn from(mistake: ScenarioError) -> Self {
         let location = format!("{}:{}:{}", mistake.file, mistake.line, mistake.column);
         if mistake.source_text.is_empty() {
             return Self::Other { message: format!("{}: {}", mistake.file, mistake.message), help: mistake.help };

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::Args;
 use tribunal::CLAIMS;
 use tribunal::config::nearest;
+use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
 use tribunal::trial::shrink::{Goal, Size, shrink};
@@ -35,7 +36,7 @@ pub(crate) struct Shrink {
     #[arg(long, group = "goal")]
     lost: bool,
     /// Instead of a check: records are stored or read twice.
-    #[arg(long, group = "goal")]
+    #[arg(long = "duplicates", alias = "twice", group = "goal")]
     twice: bool,
     /// Instead of a check: a client gets nothing done for so long.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, group = "goal")]
@@ -113,6 +114,6 @@ impl Shrink {
 
 fn told(size: &Size) -> String {
     let Size { events, faults, clients, runs } = size;
-    let [faults, clients] = [(faults, "fault"), (clients, "client")].map(|(count, what)| output::count(*count as u64, what));
-    format!("{events} events, {faults}, {clients}, after {}", output::count(*runs, "run"))
+    let [faults, clients] = [(faults, "fault"), (clients, "client")].map(|(count, what)| counted(*count as u64, what));
+    format!("{events} events, {faults}, {clients}, after {}", counted(*runs, "run"))
 }

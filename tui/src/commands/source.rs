@@ -43,7 +43,7 @@ pub(crate) struct Changes {
     #[arg(long = "choose", value_name = "CHOICE")]
     pub(crate) choices: Vec<String>,
     /// How random choices are made: from the seed, or not at all (each has its harmless result).
-    #[arg(long, value_enum, value_name = "LUCK")]
+    #[arg(long = "randomness", alias = "luck", value_enum, value_name = "MODE")]
     pub(crate) luck: Option<Fortune>,
 }
 
@@ -79,6 +79,14 @@ impl ScenarioOptions {
         format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.changes.as_arguments(settings))
     }
 
+    /// Returns the command that repeats this run with `settings`. The command names the seed only if the user did.
+    pub(crate) fn command_as_typed(&self, settings: &[(String, String)]) -> String {
+        match self.seed {
+            Some(seed) => self.command(seed, settings),
+            None => format!("tribunal run {}{}", quoted(&self.scenario), self.changes.as_arguments(settings)),
+        }
+    }
+
     /// The command that shows the same run on the screen.
     pub(crate) fn watch_command(&self) -> String {
         let seed = self.seed.map_or_else(String::new, |seed| format!(" --seed {seed:#x}"));
@@ -106,7 +114,7 @@ impl Changes {
             scenario = scenario.with_pin(choice)?;
         }
         if let Some(fortune) = self.luck {
-            scenario = scenario.with_luck(fortune.into())?;
+            scenario = scenario.with_randomness(fortune.into())?;
         }
         Ok(scenario)
     }
@@ -124,7 +132,7 @@ impl Changes {
             text += &format!(" --choose {}", quoted(choice));
         }
         if let Some(fortune) = self.luck {
-            text += &format!(" --luck {}", fortune.word());
+            text += &format!(" --randomness {}", fortune.word());
         }
         text
     }
@@ -223,7 +231,7 @@ pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOpt
 
 /// Runs a scenario and keeps its trace.
 pub(crate) fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
-    let mut outcome = Trial::of(&scenario).with_account().run(seed);
+    let mut outcome = Trial::of(&scenario).with_client_summary().run(seed);
     let trace = outcome.trace.take().expect("`keep_trace` is set");
     RecordedRun { trace, scenario, outcome: Some(outcome) }
 }

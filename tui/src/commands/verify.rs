@@ -3,6 +3,7 @@
 use std::process::Command;
 
 use clap::Args;
+use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::sim::host::HostKind;
 use tribunal::trial::Trial;
@@ -51,7 +52,7 @@ impl Verify {
         output::line(&format!(
             "{}: {}, hosts {} and a second process have the same hashes",
             scenario.name,
-            output::count(count, "seed"),
+            counted(count, "seed"),
             names.join(", ")
         ))?;
         Ok(ExitVerdict::Met)
@@ -70,7 +71,7 @@ impl Verify {
             command.args(["--choose", choice]);
         }
         if let Some(fortune) = self.changes.luck {
-            command.args(["--luck", fortune.word()]);
+            command.args(["--randomness", fortune.word()]);
         }
         let output = command.output()?;
         let output: serde_json::Value = serde_json::from_slice(&output.stdout)

@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::{Account, CallAccount, Missing, ProducerAccount, ReaderAccount, Span, TopicAccount, TransactionCounts};
 use tribunal_model::error::ErrorCode;
+use tribunal_model::event::counted;
 use tribunal_model::time::Duration;
 
 /// Shorter waits are not reported.
@@ -96,9 +97,9 @@ impl fmt::Display for Account {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let lines = self.lines();
         if lines.is_empty() {
-            return write!(f, "clients: nothing lost, refused or left unread, and no wait of a second or longer");
+            return write!(f, "Clients: no record was lost, rejected or left unread, and no client waited a second or longer");
         }
-        write!(f, "clients")?;
+        write!(f, "Clients")?;
         lines.iter().try_for_each(|line| write!(f, "\n  {line}"))
     }
 }
@@ -218,7 +219,7 @@ fn seconds(length: Duration) -> String {
 }
 
 fn by_code(codes: &BTreeMap<ErrorCode, u64>, what: &str, how: &str) -> Option<String> {
-    let all = codes.values().sum();
+    let all: u64 = codes.values().sum();
     let named = |(code, count): (&ErrorCode, &u64)| match codes.len() {
         1 => code.name().to_owned(),
         _ => format!("{} {count}", code.name()),
@@ -229,10 +230,6 @@ fn by_code(codes: &BTreeMap<ErrorCode, u64>, what: &str, how: &str) -> Option<St
 
 fn acknowledged(records: u64) -> String {
     counted(records, "acknowledged record")
-}
-
-fn counted(count: u64, what: &str) -> String {
-    format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }
 
 /// `1,077`.

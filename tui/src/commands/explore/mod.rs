@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use serde_json::json;
+use tribunal::event::counted;
 use tribunal::scenario::Scenario;
 use tribunal::trial::batch::Failure;
 use tribunal::trial::explore::{Plan, Shard};
@@ -58,7 +59,7 @@ pub(crate) struct Explore {
     #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
     /// Print all rare situations, and in how many runs they were reached.
-    #[arg(long)]
+    #[arg(long = "coverage", alias = "marks")]
     marks: bool,
     /// One JSON object instead of text.
     #[arg(long)]
@@ -116,7 +117,7 @@ impl Explore {
             let report = Report { name: &scenario.name, repeat: &repeat, batch: &batch, rates: Some(rates), has_marks: self.marks };
             report.print()?;
             if is_interrupted.load(Ordering::SeqCst) {
-                output::line(&format!("\nstopped after {} of {}", batch.seeds, output::count(plan.count(), "seed")))?;
+                output::line(&format!("\nstopped after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
             }
         }
         // What was found is printed even if the disk is full.
@@ -156,7 +157,7 @@ fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Op
     let folder = file.parent().unwrap_or(Path::new("."));
     let written = std::fs::create_dir_all(folder).and_then(|()| replace(file, &small.scenario.text));
     written.map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
-    let size = output::count(small.size.events, "event");
+    let size = counted(small.size.events, "event");
     let watch = format!("tribunal watch {}", quoted(&file.display().to_string()));
     Ok(Some(format!("\n  {} in {size}, not {}:\n  {watch}", failure.check, small.before)))
 }

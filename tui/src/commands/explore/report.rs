@@ -1,12 +1,13 @@
 //! The results of many runs as text, from one search or from several that are joined.
 
+use tribunal::event::counted;
 use tribunal::trial::batch::{Batch, Repeats};
 use tribunal_tui::files::quoted;
 
-use crate::commands::output::{count, line};
+use crate::commands::output::line;
 use crate::commands::problem::Problem;
 
-/// More names than this are a table, which `--marks` prints.
+/// More names than this are a table, which `--coverage` prints.
 const NAMES_MAX: usize = 12;
 
 /// How a run is repeated.
@@ -42,18 +43,18 @@ impl Report<'_> {
         line(&format!(
             "{}: {}, {} failed · {} events, {} turns{speed}",
             self.name,
-            count(batch.seeds, "seed"),
+            counted(batch.seeds, "seed"),
             batch.failed,
             batch.events,
             batch.turns,
         ))?;
-        let counted: Vec<_> =
+        let counts: Vec<_> =
             batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| format!("{name} {count}")).collect();
-        line(&format!("  {}", counted.join(" · ")))?;
+        line(&format!("  {}", counts.join(" · ")))?;
         self.print_marks()?;
         for kind in batch.kinds() {
-            let seeds = count(number(kind.count), "seed");
-            line(&format!("\n✗ {} in {seeds}, the shortest run with {}:", kind.shortest.check, count(kind.events, "event")))?;
+            let seeds = counted(number(kind.count), "seed");
+            line(&format!("\n✗ {} in {seeds}, the shortest run with {}:", kind.shortest.check, counted(kind.events, "event")))?;
             line(&format!("  {}", kind.shortest.detail))?;
             line(&format!("  {}", repeat.command(kind.shortest.seed)))?;
         }
@@ -69,13 +70,13 @@ impl Report<'_> {
         if self.has_marks {
             line(&head)?;
             for (mark, (first, runs)) in &batch.marks {
-                line(&format!("  {runs:>7}  {:34}  {}  (seed {first:#x})", mark.name, mark.text))?;
+                line(&format!("  {runs:>7}  {:40}  {}  (seed {first:#x})", mark.label, mark.text))?;
             }
-            return missing.iter().try_for_each(|mark| line(&format!("  {:>7}  {:34}  {}", "never", mark.name, mark.text)));
+            return missing.iter().try_for_each(|mark| line(&format!("  {:>7}  {:40}  {}", "never", mark.label, mark.text)));
         }
-        let names: Vec<_> = missing.iter().take(NAMES_MAX).map(|mark| mark.name).collect();
+        let names: Vec<_> = missing.iter().take(NAMES_MAX).map(|mark| mark.label).collect();
         let more = missing.len().saturating_sub(NAMES_MAX);
-        let rest = if more > 0 { format!(" and {more} more (--marks)") } else { String::new() };
+        let rest = if more > 0 { format!(" and {more} more (--coverage)") } else { String::new() };
         let never = if names.is_empty() { String::new() } else { format!("; never {}{rest}", names.join(", ")) };
         line(&format!("{head}{never}"))
     }
@@ -83,16 +84,16 @@ impl Report<'_> {
     /// "0 failed" is not the last word while something was lost.
     fn print_losses(&self) -> Result<(), Problem> {
         let Self { batch, repeat, .. } = *self;
-        let runs = |runs: u64| format!("{} of {}", count(runs, "run"), batch.seeds);
+        let runs = |runs: u64| format!("{} of {}", counted(runs, "run"), batch.seeds);
         for (fault, (first, count)) in &batch.known {
             line(&format!("\n! {} came upon {fault}. The first:", runs(*count)))?;
             line(&format!("  {}", repeat.command(*first)))?;
         }
         if let Some(first) = batch.spared.first {
-            let disks = count(batch.spared.disks, "disk");
+            let disks = counted(batch.spared.disks, "disk");
             line(&format!(
                 "\n! {disks} in {} lost nothing, since the last in-sync copy of a partition was there. Random faults spare it; \
-                 `spare = \"none\"` in [chaos] strikes topics with one replica. The first:",
+                 `protect = \"none\"` in [chaos] strikes topics with one replica. The first:",
                 runs(batch.spared.runs)
             ))?;
             line(&format!("  {}", repeat.command(first)))?;

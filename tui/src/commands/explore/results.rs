@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tribunal::CLAIMS;
 use tribunal::check::{Counts, KafkaFault};
-use tribunal::marks::MARKS;
+use tribunal::marks::{MARKS, Mark};
 use tribunal::time::Duration;
 use tribunal::trial::batch::{Batch, COUNTS, Failure, Loss, Repeats, Spared, Wait};
 
@@ -55,7 +55,9 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
     let repeats = batch.repeats.iter().map(|it| json!({ "seed": it.seed, "stored_again": it.stored, "read_again": it.read }));
     let waits = batch.waits.iter().map(|wait| json!({ "seed": wait.seed, "us": wait.length.0, "detail": wait.detail }));
     let known = batch.known.iter().map(|(fault, (first, runs))| json!({ "story": fault.story(), "seed": first, "runs": runs }));
-    let marks = batch.marks.iter().map(|(mark, (first, runs))| (mark.name.to_owned(), json!({ "seed": first, "runs": runs })));
+    let coverage = |key: fn(&Mark) -> &'static str| -> Map<_, _> {
+        batch.marks.iter().map(|(mark, (first, runs))| (key(mark).to_owned(), json!({ "seed": first, "runs": runs }))).collect()
+    };
     let mut object = json!({
         "seeds": batch.seeds,
         "failed": batch.failed,
@@ -65,7 +67,9 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
         "waits": waits.collect::<Vec<_>>(),
         "spared_disks": batch.spared.disks,
         "known_faults": known.collect::<Vec<_>>(),
-        "marks": marks.collect::<Map<_, _>>(),
+        "coverage": coverage(|mark| mark.label),
+        // The same numbers under the former names of the coverage points.
+        "marks": coverage(|mark| mark.name),
         "events": batch.events,
         "turns": batch.turns,
         "counts": of_counts(&batch.counts),

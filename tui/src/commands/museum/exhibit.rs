@@ -5,11 +5,11 @@ use std::ops::{ControlFlow, Range};
 use serde_json::{Value, json};
 use tribunal::check::{CheckResult, Status};
 use tribunal::choice::Luck;
+use tribunal::event::counted;
 use tribunal::scenario::{CountSpec, Expectation, Scenario};
 use tribunal::trial::explore::{Plan, explore};
 use tribunal::trial::{self, Outcome, Trial};
 
-use super::super::output;
 use super::super::problem::Problem;
 
 pub(super) struct Exhibit {
@@ -99,7 +99,7 @@ impl ShownRule {
     /// The number of seeds that met the expectations, with `--seeds`.
     pub(super) fn many_result(&self) -> Option<String> {
         let what = if self.rule.is_some() { "holds" } else { "reproduced" };
-        self.many.as_ref().map(|many| format!("{what} with {} of {}", many.met, output::count(many.seeds, "seed")))
+        self.many.as_ref().map(|many| format!("{what} with {} of {}", many.met, counted(many.seeds, "seed")))
     }
 
     /// The counts that the file has expectations for.
@@ -140,7 +140,7 @@ impl ShownRule {
 
     /// The command that reproduces one of many runs.
     fn command(&self, seed: u64) -> String {
-        let mut text = format!("tribunal run {} --seed {seed:#x} --luck seeded", self.scenario.name);
+        let mut text = format!("tribunal run {} --seed {seed:#x} --randomness seeded", self.scenario.name);
         for (key, value) in &self.scenario.settings {
             text += &format!(" --set {key}={value}");
         }
@@ -177,7 +177,7 @@ impl ShownRule {
 impl Many {
     /// Runs a scenario with many seeds on all cores.
     fn of(scenario: &Scenario, seeds: &Range<u64>) -> Result<Self, Problem> {
-        let scenario = scenario.with_luck(Luck::Seeded)?;
+        let scenario = scenario.with_randomness(Luck::Seeded)?;
         let one = |seed| {
             let outcome = Trial::of(&scenario).keep_trace(false).run(seed);
             if outcome.met == Some(true) { None } else { Some(differences(&scenario, &outcome).join("; ")) }

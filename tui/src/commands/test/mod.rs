@@ -67,7 +67,7 @@ pub(crate) struct Test {
     /// Harm the answers to one API: OffsetCommit=drop carries the request out and closes the connection, Produce=2s holds the answer
     /// back, Produce=NOT_ENOUGH_REPLICAS refuses. Then, with commas: times=3 or always, from=2 for the second call on, client=ID,
     /// topic=orders or orders-0, group=ID.
-    #[arg(long, value_name = "API=WHAT", value_parser = answers::read)]
+    #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = answers::read)]
     answer: Vec<String>,
     #[command(flatten)]
     user: user::UserOptions,
@@ -106,10 +106,13 @@ pub(crate) enum Allowed {
     /// An acknowledged record that is gone.
     Lost,
     /// A record that was sent again, and stored twice.
+    #[value(name = "duplicates", alias = "doubled")]
     Doubled,
     /// A record of --each that became several: "at least once".
+    #[value(name = "reprocessed", alias = "again")]
     Again,
     /// A record that is stored behind a later one of its producer.
+    #[value(name = "reordered", alias = "disorder")]
     Disorder,
     /// A key with records in several partitions.
     Scattered,

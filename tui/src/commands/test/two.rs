@@ -184,7 +184,7 @@ fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> R
         give(index, &mut |test| test.expect.push(values.clone()));
     }
     for answer in &whole.answer {
-        let (index, answer) = split("--answer", answer)?;
+        let (index, answer) = split("--response-fault", answer)?;
         give(index, &mut |test| test.answer.push(answer.clone()));
     }
     let mut across = Vec::new();

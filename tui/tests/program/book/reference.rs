@@ -27,7 +27,10 @@ fn the_page_of_commands_has_every_command_and_option() {
 fn rows_below(command: &[&str]) -> String {
     let mut rows = String::new();
     let list = help(command);
-    for line in list.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty()) {
+    // The program's help has a list for each task, and a command's help has at most one list.
+    let is_list = |part: &&str| if command.is_empty() { part.contains(":\n  ") } else { part.starts_with("Commands:") };
+    let lists = list.split("\n\n").take_while(|part| !part.starts_with("Options:")).filter(is_list);
+    for line in lists.flat_map(|part| part.lines().skip(1)) {
         let (name, sentence) = line.trim().split_once(' ').expect("a command has a sentence");
         if name == "help" {
             continue;

@@ -11,7 +11,7 @@ use tribunal_model::event::{ConnectionNumber, Event};
 use tribunal_model::ids::Step;
 
 /// A check of your own. It is made anew for each run.
-pub trait OwnCheck {
+pub trait CustomCheck {
     /// Its name in the results, such as `billed-once`.
     fn name(&self) -> &'static str;
 
@@ -34,14 +34,14 @@ pub trait OwnCheck {
 
 /// An own check during a run.
 pub struct Watched<'a> {
-    check: &'a mut dyn OwnCheck,
+    check: &'a mut dyn CustomCheck,
     /// The first violation. Nothing is judged after it.
     violation: Option<(Option<Step>, String)>,
 }
 
 impl<'a> Watched<'a> {
     #[must_use]
-    pub fn new(check: &'a mut dyn OwnCheck) -> Self {
+    pub fn new(check: &'a mut dyn CustomCheck) -> Self {
         Self { check, violation: None }
     }
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 /// A mistake in a scenario or in a command line option that changes one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Mistake {
+pub struct ScenarioError {
     /// The file, or `--set`, `--fault`, `--choose`.
     pub file: String,
     /// The line, from 1.
@@ -21,7 +21,7 @@ pub struct Mistake {
     pub source_text: String,
 }
 
-impl Mistake {
+impl ScenarioError {
     /// A mistake that has no place in a text.
     pub(super) fn without_text(file: &str, message: String) -> Self {
         Self { file: file.to_owned(), line: 1, column: 1, span: (0, 0), message, help: None, source_text: String::new() }
@@ -32,7 +32,7 @@ impl Mistake {
     }
 }
 
-impl fmt::Display for Mistake {
+impl fmt::Display for ScenarioError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.source_text.is_empty() {
             write!(f, "{}: {}", self.file, self.message)?;
@@ -46,9 +46,9 @@ impl fmt::Display for Mistake {
     }
 }
 
-impl std::error::Error for Mistake {}
+impl std::error::Error for ScenarioError {}
 
-pub(super) type Read<T> = Result<T, Mistake>;
+pub(super) type Read<T> = Result<T, ScenarioError>;
 
 /// A text that is being read.
 #[derive(Clone, Copy, Debug)]
@@ -111,11 +111,11 @@ impl<'a> SourceText<'a> {
         u32::try_from(lines).unwrap_or(u32::MAX).saturating_add(1)
     }
 
-    pub(super) fn mistake(self, span: &Range<usize>, message: impl Into<String>) -> Mistake {
+    pub(super) fn mistake(self, span: &Range<usize>, message: impl Into<String>) -> ScenarioError {
         let (from, to) = self.range(span);
         let before = self.text.get(..from).unwrap_or_default();
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count();
-        Mistake {
+        ScenarioError {
             file: self.file.to_owned(),
             line: self.line(span),
             column: u32::try_from(column).unwrap_or(u32::MAX).saturating_add(1),
