@@ -18,9 +18,8 @@ pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, se
             continue;
         }
         if keeps(scenario, seed, &settings, &verdict, violated) {
-            // The words name all settings of the suggestion, also those that are in force already.
-            let words = if settings == suggestion.settings { suggestion.words.clone() } else { settings.join(" and ") };
-            return verdict.kept_by(&Suggestion { settings, words });
+            let confirmed = Suggestion::new(settings, &suggestion.reason);
+            return verdict.kept_by(&confirmed);
         }
         tried.push(settings);
     }
@@ -32,7 +31,7 @@ fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
     let replaced = Variants::ALL.iter().filter(|variant| scenario.variants.word(variant.name) != Some(variant.default));
     let suggestion = |variant: &Variant| {
         let setting = format!("{}={}", variant.name, variant.default);
-        Suggestion { words: format!("{setting}: the rule of today's Kafka"), settings: vec![setting] }
+        Suggestion::new(vec![setting], "current Kafka releases behave this way")
     };
     replaced.map(suggestion).collect()
 }
@@ -49,7 +48,7 @@ fn is_in_force(scenario: &Scenario, setting: &str) -> bool {
 /// holds.
 fn keeps(scenario: &Scenario, seed: u64, settings: &[String], verdict: &Verdict, violated: &CheckResult) -> bool {
     let Some(changed) = changed(scenario, settings) else { return false };
-    let outcome = Trial::of(&changed).keep_trace(false).with_account().run(seed);
+    let outcome = Trial::of(&changed).keep_trace(false).with_client_summary().run(seed);
     // With other settings the run takes another course, in which another producer may lose records. The verdict is about this one.
     match verdict.producer() {
         Some(producer) => outcome.account.as_ref().is_some_and(|account| !has_lost(account, producer)),

@@ -2,12 +2,13 @@
 //!
 //! Invariant: that sentence names a loss of acknowledged records first, whatever the scenario expects.
 
-use super::{Outcome, is_violated, remedy};
+use super::{Outcome, failures, is_violated, remedy};
 use crate::check::loss::{Verdict, command};
 use crate::check::{Account, CheckResult, claim};
 use crate::event::RunFacts;
 use crate::scenario::{Scenario, embedded, run_text};
 use crate::trace::Trace;
+use crate::trace::narration::listed;
 
 impl Outcome {
     /// The explanation of a violated check from the events: for a lost record which broker acknowledged it, where its copies were,
@@ -37,47 +38,61 @@ impl Outcome {
         }
     }
 
-    /// Whether the run meets its expectations, in one sentence. Only an outcome with an account knows how many records are lost.
+    /// Returns the result of the run in one line, which starts with `PASSED`, `FAILED` or `NO VERDICT`. The line counts lost records
+    /// only if the outcome has a client summary.
     #[must_use]
     pub fn conclusion(&self, scenario: &Scenario) -> String {
-        let under = scenario.rule().map(|rule| format!(" under the rule `{}`", rule.name)).unwrap_or_default();
-        let name = format!("{}{under}", scenario.name);
-        let violated = self.checks.iter().filter(|check| is_violated(check));
-        let mut found: Vec<String> =
-            violated.map(|check| if check.decides { check.name.to_owned() } else { format!("{}, advisory", check.name) }).collect();
-        let has_violation = !found.is_empty();
-        found.extend(self.miscounts.iter().cloned());
+        let variant = scenario.rule().map(|rule| format!(" (variant `{}`)", rule.name)).unwrap_or_default();
+        let name = format!("{}{variant}", scenario.name);
+        let violated: Vec<&str> = self.checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
         let lost = self.account.as_ref().and_then(lost_records);
-        let shown = match &lost {
-            _ if !found.is_empty() => format!("violated: {}", found.join("; ")),
-            // No check is violated, because the settings or the faults of this run void the guarantee.
-            Some(lost) => format!("{lost}, which no guarantee covers"),
-            None => "nothing is violated".to_owned(),
-        };
+        let expected = scenario.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
         match (self.met, lost) {
-            (Some(false), _) => format!("NOT MET: {name} does not meet its expectations ({shown})"),
-            // That somebody expects a loss does not make it good.
-            (Some(true), Some(lost)) => {
-                let is_expected = scenario.expectation().is_some_and(|expectation| !expectation.violated.is_empty());
-                let whose = if is_expected { format!("as {name} expects") } else { "which no guarantee covers".to_owned() };
-                if has_violation { format!("{lost}, {whose} ({shown})") } else { format!("{lost}, {whose}") }
+            (Some(false), lost) => {
+                let unexpected: Vec<&str> = failures(scenario, &self.checks).map(|check| check.name).collect();
+                let absent: Vec<&String> = expected.iter().filter(|name| !violated.contains(&name.as_str())).collect();
+                let mut reasons: Vec<String> = lost.into_iter().collect();
+                if !unexpected.is_empty() {
+                    reasons.push(format!("{name} violated {}", check_names(&unexpected)));
+                }
+                if !absent.is_empty() {
+                    reasons.push(format!("{name} expects a violation of {}, which did not occur", check_names(&absent)));
+                }
+                reasons.extend(self.miscounts.iter().map(|miscount| format!("in {name}, {miscount}")));
+                format!("FAILED: {}.", reasons.join("; "))
             }
-            (Some(true), None) => format!("met: {name} meets its expectations ({shown})"),
-            (None, Some(lost)) if !found.is_empty() => {
-                format!("unjudged: {lost}, and the scenario has no expectations for these settings ({shown})")
+            (Some(true), Some(lost)) if expected.is_empty() => {
+                format!("PASSED: {lost}, but no guarantee covers this loss in {name}.")
             }
-            (None, _) => format!("unjudged: the scenario has no expectations for these settings ({shown})"),
+            (Some(true), Some(lost)) => format!("PASSED: {lost}, as {name} expects."),
+            (Some(true), None) if violated.is_empty() => format!("PASSED: {name} violated no check."),
+            (Some(true), None) => {
+                let verb = if violated.iter().all(|name| expected.iter().any(|it| it == name)) { "expects" } else { "allows" };
+                format!("PASSED: {name} {verb} the violation of {}.", check_names(&violated))
+            }
+            (None, lost) => {
+                let found = lost.unwrap_or_else(|| match violated.as_slice() {
+                    [] => "no check was violated".to_owned(),
+                    names => format!("the run violated {}", check_names(names)),
+                });
+                format!("NO VERDICT: {found}, and {name} has no expectation for these settings.")
+            }
         }
     }
 }
 
-/// `2 acknowledged records are lost`; `None` if none is.
+/// Returns a phrase such as `the check converges` or `the checks converges and healthy`.
+fn check_names<T: AsRef<str>>(names: &[T]) -> String {
+    format!("the {} {}", if names.len() == 1 { "check" } else { "checks" }, listed(names))
+}
+
+/// Returns a clause such as `2 acknowledged records were lost`, or `None` if no record was lost.
 #[must_use]
 pub fn lost_records(account: &Account) -> Option<String> {
     match account.lost_records() {
         0 => None,
-        1 => Some("1 acknowledged record is lost".to_owned()),
-        many => Some(format!("{many} acknowledged records are lost")),
+        1 => Some("1 acknowledged record was lost".to_owned()),
+        many => Some(format!("{many} acknowledged records were lost")),
     }
 }
 

@@ -11,7 +11,7 @@ use super::facts::facts;
 use super::group::{GroupId, MemberId};
 use super::text::{NamedDisplay, TextContext, counted, optional, records};
 use super::transaction::TransactionalId;
-use super::{EventText, Fact, Mark, Names, event_at};
+use super::{Event, EventText, Fact, Mark, Names, event_at};
 use crate::error::ErrorCode;
 use crate::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProducerEpoch, ProducerId, SendId, Step, TopicPartition};
 use crate::time::{Timestamp, Trail};
@@ -21,25 +21,24 @@ facts! {
     "client" ClientFact |event, ctx| {
         /// An application gave its producer a record, and the producer chose its partition.
         [500] SendInvoked { partition: TopicPartition, send: SendId, acks: Acks, record: Arc<SentRecord> }
-            Sent "sends {key}{tombstone} to {partition}, {acks} (send {send})"
-            (key = ctx.key(*partition, record.key.as_ref()), tombstone = if record.value.is_none() { " (a tombstone)" } else { "" })
+            Sent "sends {key}{tombstone} to {partition} with {acks}"
+            (key = quoted_key(record, *partition, ctx), tombstone = if record.value.is_none() { " (a tombstone)" } else { "" })
         /// A producer's record was acknowledged. With acks=0 there is no answer, and the offset is unknown.
         [501] SendAcknowledged { partition: TopicPartition, send: SendId, acks: Acks, offset: Option<Offset>, by: Option<BrokerId>, digest: Digest }
-            Received "gets the acknowledgement of send {send}{key}: {outcome} of {partition}{by}, {acks}"
+            Received "{outcome}{by} ({acks})"
             (
-                key = optional(sent_key(*send, *partition, event.trail, ctx), |key| format!(" ({key})")),
-                outcome = offset.map_or_else(|| "assumed stored".to_owned(), |offset| format!("stored as record {offset}")),
-                by = optional(*by, |by| format!(" by {by}")),
+                outcome = acknowledgment_text(&sent_key(*send, *partition, event, ctx), *partition, *offset, ctx),
+                by = optional(*by, |by| format!(" from {by}")),
             )
         /// A producer gave up a record without an answer: it may or may not be stored.
         [502] SendUnknown { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
-            Lost "unknown whether send {send} to {partition} is stored: {code}"
+            Lost "cannot tell whether {key} was written to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
         /// A record was refused with an error that is not retried: it is not stored.
         [503] SendFailed { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
-            Refused "send {send} to {partition} failed: {code}"
+            Refused "fails to send {key} to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
         /// A producer sends a batch again.
         [504] SendRetried { partition: TopicPartition, first: SendId, records: u32, code: ErrorCode }
-            Sent "retries {records} from send {first} to {partition} after {code}" (records = counted(*records, "record"))
+            Sent "resends {records} to {partition} after {code}" (records = counted(*records, "record"))
         /// A consumer's position was set: it fetches from `offset` next.
         [505] PositionSet { partition: TopicPartition, offset: Offset, epoch: Option<LeaderEpoch>, why: PositionReason }
             Change "reads {partition} from {offset}: {why}"
@@ -57,7 +56,7 @@ facts! {
             beat(code.is_some() || !has_rows(*api))
         /// A producer refused a record: its topic's partitions were not known within `max.block.ms`.
         [509] SendRefused { send: SendId, code: ErrorCode }
-            Refused "send {send} could not be queued: {code}"
+            Refused "cannot queue a record: {code}"
         /// A consumer found that records it had read were truncated by a new leader (KIP-320).
         [510] TruncationDetected { partition: TopicPartition, position: Offset, end: Offset }
             Cut "has read {partition} to {position}, but the log was truncated to {end}"
@@ -108,7 +107,7 @@ facts! {
             Lost "skips record {offset} of {partition}"
         /// A record that was queued for a deleted topic goes to the new topic of the same name.
         [526] SendMoved { from: TopicPartition, to: TopicPartition, send: SendId, digest: Digest }
-            Change "send {send} goes to the new {to}: the topic it was queued for is deleted"
+            Change "moves a queued record to the new {to}, because its topic was deleted and recreated"
         /// One row of the answer to an admin's query.
         [527] AdminInformed { api: ApiKey, row: Arc<String> }
             Received "{request}: {row}" (request = admin_request(*api))
@@ -127,7 +126,7 @@ facts! {
             Refused "cannot call {call}: the producer {state} ({id})"
         /// A result that an application sends in a transaction, and the record that it made it from.
         [532] ResultSent { group: GroupId, source: TopicPartition, offset: Offset, send: SendId }
-            Sent "sends the result for record {offset} of {source} (send {send})"
+            Sent "sends the result for offset {offset} of {source}"
             beat(false)
         /// A program that lives in the world logged a line.
         [533] ServiceLogged { line: Arc<String> }
@@ -135,22 +134,34 @@ facts! {
     }
 }
 
-/// The key of an acknowledged record, found by walking the events back to where its producer got it.
-fn sent_key(send: SendId, partition: TopicPartition, trail: Trail, ctx: TextContext<'_>) -> Option<String> {
-    let mut step = trail.origin.some().or_else(|| trail.cause.some())?;
-    let process = event_at(ctx.events, step)?.process;
-    // A send is close before its request; the bound keeps one line from costing a walk through the whole run.
-    for _ in 0..4_096 {
-        let event = event_at(ctx.events, step)?;
-        if let Fact::Client(ClientFact::SendInvoked { send: invoked, record, .. }) = &event.fact
-            && event.process == process
-            && *invoked == send
-        {
-            return Some(ctx.key(partition, record.key.as_ref()));
+/// The maximum number of events that [`sent_key`] searches, so that one line never costs a walk through the whole run.
+const SEARCHED_MAX: u32 = 4_096;
+
+/// Identifies a record that has no offset yet by its key.
+fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'_>) -> String {
+    record.key.as_ref().map_or_else(|| "a record".to_owned(), |key| format!("\"{}\"", ctx.key(partition, Some(key))))
+}
+
+/// Returns the quoted key of the record that `event` is about, by searching backward for the event that sent the record.
+fn sent_key(send: SendId, partition: TopicPartition, event: &Event, ctx: TextContext<'_>) -> String {
+    // A record is sent shortly before the request that carries it.
+    let start = event.trail.origin.some().or_else(|| event.trail.cause.some()).unwrap_or(event.step);
+    let mut earlier = (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev().filter_map(|step| event_at(ctx.events, Step(step)));
+    let key = earlier.find_map(|earlier| match &earlier.fact {
+        Fact::Client(ClientFact::SendInvoked { send: id, record, .. }) if earlier.process == event.process && *id == send => {
+            Some(quoted_key(record, partition, ctx))
         }
-        step = Step(step.0.checked_sub(1)?);
+        _ => None,
+    });
+    key.unwrap_or_else(|| "a record".to_owned())
+}
+
+fn acknowledgment_text(key: &str, partition: TopicPartition, offset: Option<Offset>, ctx: TextContext<'_>) -> String {
+    let partition = ctx.names.partition(partition);
+    match offset {
+        Some(offset) => format!("receives the acknowledgment for {key} at offset {offset} of {partition}"),
+        None => format!("assumes that {key} was written to {partition}"),
     }
-    None
 }
 
 fn poll_text(poll: &PollFacts, ctx: TextContext<'_>) -> String {

@@ -21,7 +21,6 @@ mod pair;
 mod problem;
 mod replay;
 mod run;
-mod screenful;
 mod serve;
 mod shell;
 mod shrink;

@@ -32,8 +32,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         let is_meant = remedies.at.is_none_or(|at| at == model.cursor());
         if let Some(remedy) = remedies.all.first().filter(|_| is_meant && rows > 1) {
             // The key comes before the reason, which may be cut.
-            let (setting, reason) = remedy.words.split_at(remedy.words.find(": ").unwrap_or(remedy.words.len()));
-            let words = format!("Kept by {setting} (f tries it){reason}");
+            let words = format!("Fix: set {} (f tries it): {}", remedy.settings.join(" and "), remedy.reason);
             let taken = pane.prose(2, y, (rows - 1).min(2), &words, theme::leader());
             (y, rows) = (y + taken, rows - taken);
         }

@@ -8,6 +8,7 @@ use tribunal::event::{Event, Fact, ReplicaFact, WorldFact};
 use tribunal::ids::Step;
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::fold::Part;
+use tribunal::trace::narration::label;
 
 use super::{Model, Recording};
 
@@ -102,10 +103,7 @@ pub fn comparable(recording: &Recording, event: &Event) -> String {
         Fact::World(WorldFact::DiskReplaced { .. }) => return "its disk was replaced".to_owned(),
         _ => {}
     }
-    let words = event.text(&recording.names, recording.events()).words;
-    let Some((before, rest)) = words.split_once(", acks=") else { return words };
-    let after = rest.split_once(' ').map_or_else(String::new, |(_, after)| format!(" {after}"));
-    format!("{before}{after}")
+    label::without_acks(event, &recording.names, recording.events())
 }
 
 impl Model {

@@ -92,8 +92,7 @@ fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remed
     for rule in scenario.rules.iter().filter(|rule| rule.expect.violated.is_empty()) {
         let settings: Vec<String> = rule.set.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let known = derived.iter().position(|suggestion| suggestion.settings == settings).map(|index| derived.remove(index));
-        let words = format!("{}: a variant of this scenario", settings.join(" and "));
-        all.push(known.unwrap_or(Suggestion { settings, words }));
+        all.push(known.unwrap_or_else(|| Suggestion::new(settings, "a variant of this scenario")));
     }
     let at = at.filter(|_| all.is_empty());
     all.extend(derived);

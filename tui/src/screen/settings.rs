@@ -131,8 +131,7 @@ impl Model {
             pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
         };
         for remedy in &self.recording.remedies.all {
-            let reason = remedy.words.split_once(": ").map(|(_, reason)| reason);
-            add(&mut all, scenario, &pairs(&remedy.settings), reason);
+            add(&mut all, scenario, &pairs(&remedy.settings), Some(&remedy.reason));
         }
         for rule in &scenario.rules {
             add(&mut all, scenario, &rule.set, Some("a rule of this scenario"));

@@ -1,11 +1,9 @@
-//! The verdict of a broken claim. For a lost record it has the whole story, in at most twelve lines.
+//! Explains a violated check from the events of its run.
 //!
-//! The record, its acknowledgement, its copies at that time, the step that removed the last copy, the present leader and its record
-//! at that offset, the setting that would have kept the record, and the command that repeats the run. All of it comes from the trace.
+//! For a lost record, a verdict names the broker that acknowledged the record, the replicas that had it at that time, the step from
+//! which it could no longer be recovered, how each replica lost it, the cause, and the settings that prevent the loss.
 //!
 //! Invariant: a verdict has at most [`Verdict::LINES_MAX`] lines.
-//!
-//! Called by: the commands `run` and `check`, the screen.
 
 mod metadata;
 mod remedy;
@@ -14,108 +12,168 @@ mod story;
 
 use std::fmt;
 
-use super::{CheckResult, claim};
+use super::{CheckResult, Place, claim};
 use crate::check::durability::acked::acks_word;
 use crate::trace::Names;
+use crate::trace::narration::listed;
+use crate::trace::narration::timeline::FollowedRecord;
 use metadata::MetadataStory;
-use remedy::Remedy;
 use removal::Removal;
 use story::{Copies, LeaderNow, LossStory};
 use tribunal_model::event::{Event, Fact, RunFacts, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 
-/// The explanation of a broken claim.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The explanation of a violated check. [`fmt::Display`] prints its [lines](Verdict::lines).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
+    /// The headline and the evidence, followed by the cause, the fix and the commands.
     lines: Vec<String>,
-    /// The index of the hint in `lines`.
-    hint: Option<usize>,
-    again: Option<String>,
+    /// The number of lines before the cause.
+    evidence: usize,
+    cause: Option<String>,
+    fix: Option<Fix>,
+    /// The command that repeats the run.
+    command: Option<String>,
     producer: Option<String>,
+    lost_record: Option<LostRecord>,
     suggestions: Vec<Suggestion>,
 }
 
-/// Settings that may prevent the loss.
+/// An acknowledged record that was lost.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LostRecord {
+    /// The partition, offset and key: `orders-0, offset 1, key "E"`.
+    pub description: String,
+    pub history: FollowedRecord,
+}
+
+/// The advice at the end of a verdict.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fix {
+    /// The advice, in complete sentences.
+    pub text: String,
+    /// The settings to change, in the form that `--set` takes. The list is empty if no setting helps.
+    pub settings: Vec<String>,
+    /// Whether the run was repeated with the settings and the problem disappeared.
+    pub is_confirmed: bool,
+}
+
+/// Settings that may prevent a violation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Suggestion {
-    /// The settings, each as for `--set`.
+    /// The settings, in the form that `--set` takes.
     pub settings: Vec<String>,
-    /// The same in words, with the reason.
+    /// The settings and the reason in one text.
     pub words: String,
+    /// The reason why the settings help, as a clause without a final period.
+    pub reason: String,
+}
+
+impl Suggestion {
+    #[must_use]
+    pub fn new(settings: Vec<String>, reason: &str) -> Self {
+        Self { words: format!("{}: {reason}", settings.join(" and ")), settings, reason: reason.to_owned() }
+    }
+
+    fn to_fix(&self, is_confirmed: bool) -> Fix {
+        let verb = if is_confirmed { "Set" } else { "Try" };
+        Fix { text: format!("{verb} {}.", self.words), settings: self.settings.clone(), is_confirmed }
+    }
+}
+
+impl Fix {
+    fn without_settings(text: String) -> Self {
+        Self { text, settings: Vec::new(), is_confirmed: false }
+    }
 }
 
 impl Verdict {
-    /// The most lines of a verdict.
+    /// The maximum number of lines in a verdict.
     pub const LINES_MAX: usize = 12;
 
-    /// The verdict on a violated check. Its hint (`kept by`) is derived from how the record was lost, and has not been tried:
-    /// [`crate::trial::remedy`] does that. `events` are all events of the run in the order of their steps, `again` is the
-    /// command that repeats the run; by default it is derived from the trace.
+    /// Explains a violated check. The fix is derived from the events and is not confirmed; `tribunal::trial::remedy` confirms it.
+    ///
+    /// `events` contains all events of the run, in order. `again` is the command that repeats the run, and is derived from the
+    /// trace if it is `None`.
     #[must_use]
     pub fn of(events: &[Event], result: &CheckResult, again: Option<&str>) -> Self {
-        let writer = VerdictWriter::new(events, again);
-        let mut lines = vec![writer.headline(result)];
-        let (mut producer, mut suggestions) = (None, Vec::new());
-        match LossStory::of(events, result) {
-            Some(story) => {
-                suggestions = writer.write_loss(&story, &mut lines);
-                producer = Some(writer.names.process(story.producer).into_owned());
-            }
-            None => match MetadataStory::of(events, result) {
-                Some(story) => suggestions = writer.write_metadata_loss(&story, result, &mut lines),
-                None => writer.write_finding(result, &mut lines),
-            },
-        }
-        lines.truncate(Self::LINES_MAX);
-        let hint = lines.iter().position(|text| text.starts_with(&line(HINT, "")));
-        Self { lines, hint, again: writer.again, producer, suggestions }
+        let writer = VerdictWriter::new(events);
+        let mut verdict = match (LossStory::of(events, result), MetadataStory::of(events, result)) {
+            (Some(story), _) => writer.record_loss(&story, result),
+            (None, Some(story)) => writer.metadata_loss(&story, result),
+            (None, None) => writer.violation(result),
+        };
+        verdict.command = again.map(str::to_owned).or_else(|| run(events).map(command));
+        verdict.evidence = verdict.lines.len();
+        let fix = verdict.suggestions.first().map(|first| first.to_fix(false)).or(verdict.fix.take());
+        verdict.with_fix(fix)
     }
 
-    /// The most likely first.
+    /// Returns the settings that may prevent the violation, with the most likely first.
     #[must_use]
     pub fn suggestions(&self) -> &[Suggestion] {
         &self.suggestions
     }
 
-    /// The producer whose record was lost, if it is about one.
+    /// Returns the producer of the lost record, if the verdict is about a lost record.
     #[must_use]
     pub fn producer(&self) -> Option<&str> {
         self.producer.as_deref()
     }
 
-    /// The same with these settings as its hint: the run was repeated with them, and nothing was lost.
     #[must_use]
-    pub fn kept_by(mut self, kept: &Suggestion) -> Self {
-        let mut lines = vec![line(HINT, &kept.words)];
-        lines.extend(self.again.as_ref().map(|again| line("then", &with_settings(again, &kept.settings))));
-        self.replace_hint(lines);
-        self
+    pub fn lost_record(&self) -> Option<&LostRecord> {
+        self.lost_record.as_ref()
     }
 
-    /// The same with a hint that none of the settings that were tried prevents the loss.
+    /// Returns the cause as a sentence. Only the loss of a record or of metadata has a cause.
     #[must_use]
-    pub fn kept_by_none(mut self, tried: &[Vec<String>]) -> Self {
+    pub fn cause(&self) -> Option<&str> {
+        self.cause.as_deref()
+    }
+
+    #[must_use]
+    pub fn fix(&self) -> Option<&Fix> {
+        self.fix.as_ref()
+    }
+
+    /// Returns the command that repeats the run with the settings of the fix.
+    #[must_use]
+    pub fn fix_command(&self) -> Option<String> {
+        let fix = self.fix.as_ref().filter(|fix| !fix.settings.is_empty())?;
+        Some(fix.settings.iter().fold(self.command.clone()?, |command, setting| format!("{command} --set {setting}")))
+    }
+
+    /// Records that the run was repeated with the settings of `kept` and that the problem disappeared.
+    #[must_use]
+    pub fn kept_by(self, kept: &Suggestion) -> Self {
+        self.with_fix(Some(kept.to_fix(true)))
+    }
+
+    /// Records that the problem remained when the run was repeated with each list of settings in `tried`.
+    #[must_use]
+    pub fn kept_by_none(self, tried: &[Vec<String>]) -> Self {
         let tried: Vec<String> = tried.iter().map(|settings| settings.join(" and ")).collect();
         let text = match tried.as_slice() {
-            [] => "no setting: those that would help are set already".to_owned(),
-            tried => format!("no setting that was tried on the same seed ({})", tried.join("; ")),
+            [] => "No setting prevents this, because the settings that would help are already in use.".to_owned(),
+            tried => format!("No fix was found. These settings did not help with the same seed: {}.", tried.join("; ")),
         };
-        self.replace_hint(vec![line(HINT, &text)]);
+        self.with_fix(Some(Fix::without_settings(text)))
+    }
+
+    fn with_fix(mut self, fix: Option<Fix>) -> Self {
+        self.fix = fix;
+        let ending = [
+            ("Cause", self.cause.clone()),
+            ("Fix", self.fix.as_ref().map(|fix| fix.text.clone())),
+            ("", self.fix_command()),
+            ("Replay", self.command.clone()),
+        ];
+        self.lines.truncate(self.evidence);
+        self.lines.extend(ending.into_iter().filter_map(|(label, text)| Some(line(label, &text?))));
         self
     }
 
-    fn replace_hint(&mut self, hint: Vec<String>) {
-        let index = self.hint.unwrap_or(self.lines.len());
-        self.lines.retain(|text| !text.starts_with(&line(HINT, "")) && !text.starts_with(&line("then", "")));
-        let rest = self.lines.split_off(index.min(self.lines.len()));
-        let mut hint = hint.into_iter();
-        self.lines.extend(hint.next());
-        self.lines.extend(rest);
-        self.lines.extend(hint);
-        self.lines.truncate(Self::LINES_MAX);
-    }
-
-    /// Its lines.
     #[must_use]
     pub fn lines(&self) -> &[String] {
         &self.lines
@@ -126,13 +184,6 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.lines.iter().try_for_each(|line| writeln!(f, "{line}"))
     }
-}
-
-/// The label of the hint.
-const HINT: &str = "kept by";
-
-fn with_settings(again: &str, settings: &[String]) -> String {
-    settings.iter().fold(again.to_owned(), |again, setting| format!("{again} --set {setting}"))
 }
 
 /// The command that repeats a run.
@@ -158,108 +209,112 @@ fn run(events: &[Event]) -> Option<&RunFacts> {
 struct VerdictWriter<'a> {
     events: &'a [Event],
     names: Names,
-    again: Option<String>,
 }
 
 impl<'a> VerdictWriter<'a> {
-    fn new(events: &'a [Event], again: Option<&str>) -> Self {
+    fn new(events: &'a [Event]) -> Self {
         let mut names = Names::default();
         for event in events {
             names.observe(event);
         }
-        let again = again.map(str::to_owned).or_else(|| run(events).map(command));
-        Self { events, names, again }
+        Self { events, names }
     }
 
-    fn headline(&self, result: &CheckResult) -> String {
-        // A check that a user wrote has a name and no sentence.
-        let sentence = claim(result.name).map_or_else(String::new, |claim| format!(": {}", claim.sentence));
+    fn headline(&self, result: &CheckResult, problem: &str) -> String {
         let when = result.step.map_or_else(String::new, |step| format!(" {}", self.when(step)));
-        format!("{} is {}{when}{sentence}", result.name, result.status.word())
+        format!("{} {}{when}: {problem}", result.name, result.status.label())
     }
 
-    fn write_finding(&self, result: &CheckResult, lines: &mut Vec<String>) {
-        lines.push(line("found", &result.detail));
+    fn violation(&self, result: &CheckResult) -> Verdict {
+        let mut lines = vec![self.headline(result, &result.detail)];
         if let Some(event) = result.step.and_then(|step| self.event(step)) {
-            lines.push(line("by", &format!("{} of {}", event.fact.name(), self.names.process(event.process))));
+            let text = event.text(&self.names, self.events).words;
+            lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));
         }
-        self.write_command(lines);
+        // A custom check has no description.
+        lines.extend(claim(result.name).map(|claim| line("Expected", claim.sentence)));
+        Verdict { lines, ..Verdict::default() }
     }
 
-    /// Returns the settings that may keep the record.
-    fn write_loss(&self, story: &LossStory<'_>, lines: &mut Vec<String>) -> Vec<Suggestion> {
-        let place = self.names.place(story.place.partition, story.place.offset);
-        let epoch = story.epoch.map(|epoch| format!("@{epoch}")).unwrap_or_default();
-        lines.push(line("lost", &format!("{place}{epoch}: {}", story.record)));
-        let by = story.by.map_or_else(|| "its leader".into(), |broker| self.names.process(ProcessId::Broker(broker)));
-        let producer = self.names.process(story.producer);
-        let acks = acks_word(story.acks);
-        lines
-            .push(line("acked", &format!("by {by} to {producer} {}, send {}, acks={acks}", self.when(story.acked_at), story.send)));
-        lines.push(line("copies", &self.copies_text(&story.copies)));
+    fn record_loss(&self, story: &LossStory<'_>, result: &CheckResult) -> Verdict {
+        let Place { partition, offset } = story.place;
+        let place = format!("{}, offset {offset}", self.names.partition(partition));
+        let mut lines = vec![self.headline(result, &format!("an acknowledged record was lost ({place}, {})", story.record))];
+        let leader = story.by.map_or_else(|| "the leader".into(), |broker| self.names.process(ProcessId::Broker(broker)));
+        let (producer, acks) = (self.names.process(story.producer), acks_word(story.acks));
+        let epoch = story.epoch.map(|epoch| format!(" in leader epoch {}", epoch.0)).unwrap_or_default();
+        let acked =
+            format!("{}: {leader} acknowledged the record to {producer} with acks={acks}{epoch}", self.when(story.acked_at));
+        lines.push(line("Acked", &acked));
+        lines.push(line("Replicas", &self.replicas_text(&story.copies)));
         if let Some(doomed) = story.doomed_at {
-            lines.push(line("doomed", &format!("{}: {}", self.when(doomed), story.doom(&self.names))));
+            lines.push(line("Lost", &format!("{}: {}", self.when(doomed), story.doom(&self.names))));
         }
-        // The latest removals explain the loss best, and the verdict has a limited number of lines.
+        // The last removals explain the loss best, and the number of lines is limited.
         let shown_max = if story.holders.is_empty() { 3 } else { 2 };
-        let shown = story.removals.len().saturating_sub(shown_max);
-        for (index, removal) in story.removals.iter().enumerate().skip(shown) {
-            let is_last = index + 1 == story.removals.len() && story.holders.is_empty();
-            lines.push(line(if is_last { "last copy" } else { "a copy" }, &self.removal_text(removal)));
-        }
+        let removals = story.removals.iter().skip(story.removals.len().saturating_sub(shown_max));
+        lines.extend(removals.clone().map(|removal| line("Removed", &self.removal_text(removal))));
         if !story.holders.is_empty() {
             let holders = self.names.brokers(story.holders);
-            lines.push(line("still on", &format!("{holders}, but not on the leader")));
+            lines.push(line("Remains", &format!("the record is still on {holders}, but not on the leader")));
         }
-        lines.push(line("now", &self.leader_text(&story.now)));
-        let remedies = Remedy::all(story, &self.names);
-        let first = remedies.first();
-        lines.extend(first.map(|remedy| line(HINT, &remedy.sentence)));
-        self.write_command(lines);
-        let settings = first.map(|remedy| remedy.settings.as_slice()).filter(|settings| !settings.is_empty());
-        if let (Some(again), Some(settings)) = (&self.again, settings) {
-            lines.push(line("then", &with_settings(again, settings)));
+        lines.push(line("Now", &self.leader_text(&story.now)));
+
+        let mut steps: Vec<Step> = [story.sent_at, Some(story.acked_at), story.doomed_at].into_iter().flatten().collect();
+        steps.extend(removals.map(|removal| removal.step));
+        steps.sort_unstable();
+        let history = FollowedRecord { partition, offset, digest: story.digest, steps };
+        let suggestions = remedy::suggestions(story, &self.names);
+        Verdict {
+            lines,
+            cause: Some(remedy::cause(story)),
+            fix: suggestions.is_empty().then(|| Fix::without_settings(remedy::without_settings(story))),
+            producer: Some(producer.into_owned()),
+            lost_record: Some(LostRecord { description: format!("{place}, {}", story.identity), history }),
+            suggestions,
+            ..Verdict::default()
         }
-        // A remedy without settings only says why none helps, so there is nothing to try.
-        let remedies = remedies.into_iter().filter(|remedy| !remedy.settings.is_empty());
-        remedies.map(|remedy| Suggestion { settings: remedy.settings, words: remedy.sentence }).collect()
     }
 
-    fn write_metadata_loss(&self, story: &MetadataStory, result: &CheckResult, lines: &mut Vec<String>) -> Vec<Suggestion> {
-        let place = self.names.place(story.place.partition, story.place.offset);
-        lines.push(line("lost", &format!("{place}@{}: a decision of the controller", story.epoch)));
-        let by = self.names.process(story.committed_by);
-        lines.push(line("committed", &format!("by {by} {}", self.when(story.committed_at))));
-        let holders: Vec<String> = story.holders.iter().map(|process| self.names.process(*process).to_string()).collect();
-        lines.push(line("copies", &format!("then on {}", holders.join(", "))));
-        lines.push(line("found", &result.detail));
-        for removal in story.removals.iter().take(3) {
-            lines.push(line("a copy", &self.removal_text(removal)));
-        }
+    fn metadata_loss(&self, story: &MetadataStory, result: &CheckResult) -> Verdict {
+        let (offset, epoch) = (story.place.offset, story.epoch.0);
+        let mut lines =
+            vec![self.headline(result, &format!("a committed metadata record was lost (offset {offset}, epoch {epoch})"))];
+        let leader = self.names.process(story.committed_by);
+        lines.push(line("Committed", &format!("{}: {leader} committed the record", self.when(story.committed_at))));
+        let holders: Vec<_> = story.holders.iter().map(|process| self.names.process(*process)).collect();
+        lines.push(line("Replicas", &format!("{} had the record", listed(&holders))));
+        lines.push(line("Lost", &result.detail));
+        lines.extend(story.removals.iter().take(3).map(|removal| line("Removed", &self.removal_text(removal))));
         if let Some((leader, epoch)) = story.now {
-            lines.push(line("now", &format!("the last quorum leader was {}, in {epoch}", self.names.process(leader))));
+            lines.push(line("Now", &format!("the last quorum leader was {}, in epoch {}", self.names.process(leader), epoch.0)));
         }
-        let (setting, why) = match story.remedy {
-            metadata::MissingRule::VoterUuid => {
-                (Some("voter-uuid=on"), "a voter with a new disk is then another voter and may not vote (KIP-853)")
-            }
-            metadata::MissingRule::ReconfigGuard => (
-                Some("reconfig-guard=on"),
-                "the voters then change only after the leader has committed a record of its own epoch (KIP-853)",
+        let (cause, setting, reason) = match story.remedy {
+            metadata::MissingRule::VoterUuid => (
+                "A controller that had lost its disk still counted as a voter.",
+                "voter-uuid=on",
+                "a controller with a new disk is then a different voter and cannot vote (KIP-853)",
             ),
-            metadata::MissingRule::None => (None, "a majority of the voters should have kept it"),
+            metadata::MissingRule::ReconfigGuard => (
+                "The voter set changed before the leader had committed a record in its epoch.",
+                "reconfig-guard=on",
+                "the voter set then changes only after the leader has committed a record in its own epoch (KIP-853)",
+            ),
+            metadata::MissingRule::None => {
+                let text = "No setting prevents this. A majority of the voters should have kept the record.".to_owned();
+                return Verdict { lines, fix: Some(Fix::without_settings(text)), ..Verdict::default() };
+            }
         };
-        let words = format!("{}: {why}", setting.unwrap_or("no setting"));
-        lines.push(line(HINT, &words));
-        self.write_command(lines);
-        setting.map(|setting| Suggestion { settings: vec![setting.to_owned()], words }).into_iter().collect()
+        let suggestions = vec![Suggestion::new(vec![setting.to_owned()], reason)];
+        Verdict { lines, cause: Some(cause.to_owned()), suggestions, ..Verdict::default() }
     }
 
-    fn copies_text(&self, copies: &Copies) -> String {
-        let short: Vec<String> =
-            copies.short.iter().map(|(process, end)| format!("{} ended at {end}", self.names.process(*process))).collect();
-        let tail = if short.is_empty() { String::new() } else { format!("; {}", short.join(", ")) };
-        format!("then on {} (ISR {}){tail}", self.names.brokers(copies.holders), copies.isr)
+    fn replicas_text(&self, copies: &Copies) -> String {
+        let behind = copies.short.iter().map(|(process, end)| format!("{} at offset {end}", self.names.process(*process)));
+        let behind: Vec<String> = behind.collect();
+        let others =
+            if behind.is_empty() { String::new() } else { format!("; the other logs ended earlier ({})", behind.join(", ")) };
+        format!("{} had the record, and the ISR was {}{others}", self.names.brokers(copies.holders), copies.isr)
     }
 
     fn removal_text(&self, removal: &Removal) -> String {
@@ -267,17 +322,11 @@ impl<'a> VerdictWriter<'a> {
     }
 
     fn leader_text(&self, now: &LeaderNow) -> String {
-        let Some((leader, epoch)) = now.leader else { return "no leader".to_owned() };
-        let leader = self.names.process(leader);
+        let Some((leader, epoch)) = now.leader else { return "the partition has no leader".to_owned() };
+        let leader = format!("{} is the leader in epoch {}", self.names.process(leader), epoch.0);
         match &now.stands {
-            Some((epoch_there, record)) => format!("{leader} leads in {epoch} and has {record} of {epoch_there} there"),
-            None => format!("{leader} leads in {epoch}, and its log ends at {}", now.end),
-        }
-    }
-
-    fn write_command(&self, lines: &mut Vec<String>) {
-        if let Some(again) = &self.again {
-            lines.push(line("again", again));
+            Some((epoch, record)) => format!("{leader} and has a different record at that offset ({record}, epoch {})", epoch.0),
+            None => format!("{leader}, and its log end offset is {}", now.end),
         }
     }
 

@@ -1,104 +1,120 @@
-//! The setting that would have kept a lost record, derived from how it was lost.
-//!
-//! Called by: [`super::Verdict`].
+//! Derives the cause of a lost record, and the settings that would have prevented the loss, from the way in which it was lost.
 
+use super::Suggestion;
 use super::removal::{CopyRemoval, DiskHistory};
 use super::story::LossStory;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, TruncationReason};
 
-/// What to change, and why that keeps the record.
-pub(super) struct Remedy {
-    pub(super) sentence: String,
-    /// For `--set`; empty when no setting helps.
-    pub(super) settings: Vec<String>,
+/// Returns the main cause of the loss as a sentence.
+pub(super) fn cause(story: &LossStory<'_>) -> String {
+    let (holders, destroyed) = (story.copies.holders.len(), destroyed_replicas(story));
+    let disk_losses = removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. }));
+    // An election cannot have lost a record that was on no disk.
+    let is_lost_on_every_disk = disk_losses.count() >= holders.max(2);
+    match () {
+        () if used_high_watermark(story) => "A follower truncated its log to its own high watermark, as Kafka did before KIP-101.",
+        () if story.replicas < 2 => "The replication factor is 1, and the only replica lost the record.",
+        () if is_unreplicated(story) && holders < 2 => "With acks=1, the leader responds before any follower has the record.",
+        () if is_unreplicated(story) => "With acks=1, the leader responds before all in-sync replicas have the record.",
+        () if story.was_unclean && !is_lost_on_every_disk => {
+            "In an unclean election, a replica that did not have the record became the leader."
+        }
+        () if holders < 2 => "The ISR had shrunk to the leader, so only one replica had the record when it was acknowledged.",
+        () if needs_eligible_leaders(story) => {
+            "A replica that had lost data in a crash became the leader, although another replica still had the record."
+        }
+        () if destroyed > 0 => {
+            return format!("Disk failures destroyed the record on {destroyed} of the {holders} replicas that had it.");
+        }
+        () if lost_unflushed_data(story) => "The replicas lost power before they had flushed the record to disk.",
+        () => "A replica that did not have the record became the leader.",
+    }
+    .to_owned()
 }
 
-impl Remedy {
-    /// The remedies for this loss, the most specific first, and all safe settings together last. At least one: where no setting
-    /// helps, its sentence says why.
-    pub(super) fn all(story: &LossStory<'_>, names: &Names) -> Vec<Self> {
-        let topic = names.topic(story.place.partition.topic);
-        let copies = story.copies.holders.len();
-        let mut all = Vec::new();
-        if story.removals.iter().any(|removal| is_old_rule(removal.how)) {
-            all.push(Self::setting("truncation=kip-279", "a follower then truncates only what its leader does not have"));
-        }
-        if story.acks == Acks::Leader && !story.was_committed {
-            all.push(Self::waiting_for_the_isr(story, names, &topic));
-        }
-        if story.was_unclean {
-            let key = "unclean.leader.election.enable";
-            // A topic's own value overrides that of the servers, so it has to be changed where it is set.
-            let is_topics_own = story.topic_config.iter().any(|(own, _)| own == key);
-            let setting = if is_topics_own { format!("topic.{topic}.{key}=false") } else { format!("{key}=false") };
-            all.push(Self::setting(&setting, "a replica outside the ISR is then not elected"));
-        }
-        if copies < 2 && story.replicas >= 2 {
-            let setting = format!("topic.{topic}.min.insync.replicas=2");
-            all.push(Self::setting(&setting, "an ISR of one then refuses writes"));
-        }
-        let by_disk = |how: CopyRemoval| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. });
-        if story.was_elsewhere && !story.has_eligible_leaders && story.removals.iter().any(|removal| by_disk(removal.how)) {
-            let why = "replicas with all committed records may then lead, and those that lost their disks may not (KIP-966)";
-            all.push(Self::setting("elr=on", why));
-        }
-        let lied = |how: CopyRemoval| {
-            matches!(
-                how,
-                CopyRemoval::Recovered { disk: DiskHistory::Lied | DiskHistory::Corrupted, .. } | CopyRemoval::DiskReplaced
-            )
-        };
-        let lying = story.removals.iter().filter(|removal| lied(removal.how)).count();
-        // More syncs help only against a power failure. A disk that lied or was replaced loses synced records too.
-        if lying == 0 && story.removals.iter().any(|removal| matches!(removal.how, CopyRemoval::Recovered { .. })) {
-            let setting = format!("topic.{topic}.flush.messages=1");
-            let why = "acknowledged records are then on the device (or: replicas that do not lose power at once)";
-            all.push(Self::setting(&setting, why));
-        }
-        if !all.is_empty() {
-            all.push(Self::guards(story, names, &topic));
-            return all;
-        }
-        let sentence = if lying > 0 {
-            format!(
-                "no setting: {lying} of {copies} copies were lost by their disks (more replicas on disks that fail independently \
-                 would help, with a min.insync.replicas to match)"
-            )
-        } else {
-            "no setting: the present ones should have kept it. This is a defect of the program or of the check".to_owned()
-        };
-        vec![Self { sentence, settings: Vec::new() }]
+/// Returns the settings that may prevent the loss. The most specific comes first, and all safe settings together come last.
+pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestion> {
+    let topic = names.topic(story.place.partition.topic);
+    let acks_all = format!("producer.{}.acks=all", names.process(story.producer));
+    let min_insync = format!("topic.{topic}.min.insync.replicas=2");
+    let mut all = Vec::new();
+    let mut suggest =
+        |settings: &[&str], reason| all.push(Suggestion::new(settings.iter().map(|&it| it.to_owned()).collect(), reason));
+    if used_high_watermark(story) {
+        suggest(&["truncation=kip-279"], "a follower then truncates only the records that its leader does not have");
     }
-
-    /// All settings that keep an acknowledged record when some of its copies are lost.
-    fn guards(story: &LossStory<'_>, names: &Names, topic: &str) -> Self {
-        let producer = names.process(story.producer);
-        let mut settings =
-            vec![format!("producer.{producer}.acks=all"), format!("topic.{topic}.unclean.leader.election.enable=false")];
-        // With two replicas `min.insync.replicas=2` refuses all writes while one of them is down.
-        if story.replicas >= 3 {
-            settings.push(format!("topic.{topic}.min.insync.replicas=2"));
-        }
-        Self { sentence: settings.join(" and "), settings }
+    if is_unreplicated(story) && story.copies.isr.len() >= 2 {
+        suggest(&[&acks_all], "the leader then responds only after all in-sync replicas have the record");
+    } else if is_unreplicated(story) {
+        suggest(&[&acks_all, &min_insync], "the leader then rejects writes while it is the only in-sync replica");
     }
-
-    fn waiting_for_the_isr(story: &LossStory<'_>, names: &Names, topic: &str) -> Self {
-        let producer = names.process(story.producer);
-        let acks = format!("producer.{producer}.acks=all");
-        if story.copies.isr.len() >= 2 {
-            return Self::setting(&acks, "the leader then answers when the whole ISR has the record");
-        }
-        let min_insync = format!("topic.{topic}.min.insync.replicas=2");
-        let sentence = format!("{acks} and {min_insync}: the ISR was the leader alone");
-        Self { sentence, settings: vec![acks, min_insync] }
+    if story.was_unclean {
+        let key = "unclean.leader.election.enable";
+        // A topic's value overrides the broker default, so the setting must be changed where it is set.
+        let is_set_on_topic = story.topic_config.iter().any(|(own, _)| own == key);
+        let setting = if is_set_on_topic { format!("topic.{topic}.{key}=false") } else { format!("{key}=false") };
+        suggest(&[&setting], "a replica outside the ISR then cannot be elected");
     }
-
-    fn setting(setting: &str, why: &str) -> Self {
-        Self { sentence: format!("{setting}: {why}"), settings: vec![setting.to_owned()] }
+    if story.copies.holders.len() < 2 && story.replicas >= 2 {
+        suggest(&[&min_insync], "the leader then rejects writes while it is the only in-sync replica");
     }
+    if needs_eligible_leaders(story) {
+        suggest(&["elr=on"], "a replica with all committed records can then be elected, and one that lost data cannot (KIP-966)");
+    }
+    // Flushing helps only against a power failure. A faulty or replaced disk loses flushed records too.
+    if destroyed_replicas(story) == 0 && lost_unflushed_data(story) {
+        let reason = "records are then flushed before they are acknowledged (independent power supplies also help)";
+        suggest(&[&format!("topic.{topic}.flush.messages=1")], reason);
+    }
+    if !all.is_empty() {
+        let mut settings = vec![acks_all, format!("topic.{topic}.unclean.leader.election.enable=false")];
+        // With two replicas, `min.insync.replicas=2` rejects all writes while one of them is down.
+        settings.extend((story.replicas >= 3).then_some(min_insync));
+        all.push(Suggestion::new(settings, "together, these settings protect an acknowledged record when some replicas fail"));
+    }
+    all
 }
 
-fn is_old_rule(how: CopyRemoval) -> bool {
-    matches!(how, CopyRemoval::Cut { why: TruncationReason::HighWatermark, .. })
+/// Returns the advice for a loss that no setting prevents.
+pub(super) fn without_settings(story: &LossStory<'_>) -> String {
+    if destroyed_replicas(story) > 0 {
+        "No setting prevents this. Use more replicas on disks that fail independently, and raise min.insync.replicas to match."
+    } else if story.replicas < 2 {
+        "No setting prevents this. Create the topic with a higher replication factor."
+    } else {
+        "The current settings should have prevented this loss, so this is a bug in the simulator or in the check."
+    }
+    .to_owned()
+}
+
+/// Returns whether the record was acknowledged with `acks=1` and never committed.
+fn is_unreplicated(story: &LossStory<'_>) -> bool {
+    story.acks == Acks::Leader && !story.was_committed
+}
+
+fn removals<'s>(story: &'s LossStory<'_>) -> impl Iterator<Item = CopyRemoval> + use<'s> {
+    story.removals.iter().map(|removal| removal.how)
+}
+
+fn used_high_watermark(story: &LossStory<'_>) -> bool {
+    removals(story).any(|how| matches!(how, CopyRemoval::Cut { why: TruncationReason::HighWatermark, .. }))
+}
+
+fn lost_unflushed_data(story: &LossStory<'_>) -> bool {
+    removals(story).any(|how| matches!(how, CopyRemoval::Recovered { .. }))
+}
+
+/// Returns whether a replica lost the record from its disk while another replica, which KIP-966 would have elected, still had it.
+fn needs_eligible_leaders(story: &LossStory<'_>) -> bool {
+    let is_disk_loss = |how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. });
+    story.was_elsewhere && !story.has_eligible_leaders && removals(story).any(is_disk_loss)
+}
+
+/// Counts the replicas that lost the record because a disk was faulty or was replaced.
+fn destroyed_replicas(story: &LossStory<'_>) -> usize {
+    let is_destroyed = |how: &CopyRemoval| {
+        matches!(how, CopyRemoval::Recovered { disk: DiskHistory::Lied | DiskHistory::Corrupted, .. } | CopyRemoval::DiskReplaced)
+    };
+    removals(story).filter(is_destroyed).count()
 }

@@ -18,15 +18,19 @@ use tribunal_model::event::{
     WorldFact,
 };
 use tribunal_model::files::{FileName, FilePath, Folder};
-use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step};
+use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
 
 /// The story of a lost record.
 pub(super) struct LossStory<'a> {
     pub(super) place: Place,
     pub(super) epoch: Option<LeaderEpoch>,
+    /// The key and the value of the record, as text.
     pub(super) record: String,
+    /// The key of the record as text, or its value if it has no key.
+    pub(super) identity: String,
+    pub(super) digest: Digest,
+    pub(super) sent_at: Option<Step>,
     pub(super) producer: ProcessId,
-    pub(super) send: SendId,
     pub(super) acks: Acks,
     pub(super) by: Option<BrokerId>,
     pub(super) acked_at: Step,
@@ -85,12 +89,25 @@ impl<'a> LossStory<'a> {
         }
         let doom = result.step.and_then(|step| events.iter().find(|event| event.step == step));
         let facts = fold.ledger.facts.clone();
+        let sent = events.iter().take_while(|earlier| earlier.step < event.step).filter_map(|earlier| match &earlier.fact {
+            Fact::Client(ClientFact::SendInvoked { send: id, record, .. }) if earlier.process == producer && *id == send => {
+                Some((earlier.step, record.as_ref()))
+            }
+            _ => None,
+        });
+        // A restarted producer can reuse a send id, so the last match is the acknowledged record.
+        let sent = sent.last();
         Some(Self {
             place,
             epoch: fold.epoch,
             record: describe(events, place, digest),
+            identity: match sent.map(|(_, record)| record) {
+                Some(SentRecord { key: Some(key), .. }) => format!("key {}", quote(Some(key))),
+                _ => describe(events, place, digest),
+            },
+            digest,
+            sent_at: sent.map(|(step, _)| step),
             producer,
-            send,
             acks,
             by,
             acked_at: event.step,
@@ -115,12 +132,12 @@ impl<'a> LossStory<'a> {
         let name = names.process(event.process);
         match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { epoch, end, .. }) => {
-                format!("{name} became leader in {epoch} without it, its log ending at {end}")
+                format!("{name} became leader in epoch {} without the record (log end offset {end})", epoch.0)
             }
             Fact::Log(LogFact::LogRecovered { recovery }) => {
-                format!("{name}, the only member of the ISR, restarted without it, its log ending at {}", recovery.end)
+                format!("{name}, the only member of the ISR, restarted without the record (log end offset {})", recovery.end)
             }
-            Fact::Client(_) => "a leader without it had been elected already".to_owned(),
+            Fact::Client(_) => "a leader without the record had already been elected".to_owned(),
             other => other.name().to_owned(),
         }
     }

@@ -118,13 +118,9 @@ fn heading(model: &Model, section: Section, pane: &mut Pane<'_>, y: i32) {
 /// The active faults that are not visible in the state of a server: `cut k1+b1 | k2+k3`, `loss …`, `disk …`.
 fn fault_words(model: &Model) -> String {
     let names = &model.recording.names;
-    let texts = model.view.faults().iter().map(|fault| names.fault(*fault));
-    let mut shown = texts.filter_map(|text| {
-        let (_, what) = text.split_once("s ")?;
-        let what = what.split(", heal").next().unwrap_or(what);
-        let is_shown = ["cut", "loss", "delay", "duplicate", "disk"].iter().any(|word| what.starts_with(word));
-        is_shown.then(|| what.to_owned())
-    });
+    // A trace stores each fault in a fixed notation that starts with the kind of the fault.
+    let faults = model.view.faults().iter().map(|fault| names.fault_in_short(*fault));
+    let mut shown = faults.filter(|fault| ["cut", "loss", "delay", "duplicate", "disk"].iter().any(|kind| fault.starts_with(kind)));
     let Some(first) = shown.next() else { return String::new() };
     match shown.count() {
         0 => first,

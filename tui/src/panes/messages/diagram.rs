@@ -15,7 +15,7 @@ use tribunal::time::{Duration, Instant};
 use tribunal::trace::Names;
 
 use super::index::{MessageIndex, message_at};
-use super::words::{self, WordsContext};
+use tribunal::trace::narration::label::{self, LabelContext};
 
 /// The shortest gap between two rows that is shown as a separate row.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
@@ -164,8 +164,8 @@ impl<'a> DiagramWindow<'a> {
         Diagram { lanes, rows, flights }
     }
 
-    fn words(self) -> WordsContext<'a> {
-        WordsContext { events: self.events, names: self.names, names_partition: self.index.has_many_partitions() }
+    fn words(self) -> LabelContext<'a> {
+        LabelContext { events: self.events, names: self.names, names_partition: self.index.has_many_partitions() }
     }
 
     /// Returns the event groups that fit in the window, with the cursor in the lower half.
@@ -292,10 +292,10 @@ impl<'a> DiagramWindow<'a> {
         let notes: Vec<Note> = kinds.filter_map(|events| self.note(events, lanes)).collect();
         let world = group.events.iter().find(|event| event.process == ProcessId::World);
         if let (Some(world), true) = (world, notes.is_empty()) {
-            let words = words::event(world, self.words()).into_iter().next().unwrap_or_default();
+            let words = label::event(world, self.words()).into_iter().next().unwrap_or_default();
             // A fault's text starts with its time, which the row already shows.
             let words = words.strip_prefix(&format!("{} ", world.at)).unwrap_or(&words);
-            return RowContent::World(format!("{} {words}", words::mark(world, self.words()).sign()));
+            return RowContent::World(format!("{} {words}", label::mark(world, self.words()).sign()));
         }
         RowContent::Events(notes)
     }
@@ -304,15 +304,15 @@ impl<'a> DiagramWindow<'a> {
     fn note(self, events: &[&Event], lanes: &[ProcessLane]) -> Option<Note> {
         let last = events.last()?;
         let lane = index_of(lanes, last.process)?;
-        let mut words = words::event(last, self.words());
+        let mut words = label::event(last, self.words());
         if events.len() > 1 {
-            words = words::several(events.len(), &words);
+            words = label::several(events.len(), &words);
         }
         if matches!(lanes.get(lane), Some(ProcessLane::Others(_))) {
             let name = self.names.process(last.process);
             words.iter_mut().for_each(|words| *words = format!("{name} {words}"));
         }
-        Some(Note { lane, mark: words::mark(last, self.words()), words })
+        Some(Note { lane, mark: label::mark(last, self.words()), words })
     }
 
     fn flights(self, groups: &[EventGroup<'a>], lanes: &[ProcessLane], row_of: &BTreeMap<Step, usize>) -> Vec<DiagramArrow> {
@@ -355,7 +355,7 @@ impl<'a> DiagramWindow<'a> {
         let is_lost = end
             .and_then(|end| event_at(self.events, end))
             .is_some_and(|event| matches!(event.fact, Fact::Network(NetworkFact::MessageDropped { .. })));
-        let mut words = words::message(sent, message, self.words());
+        let mut words = label::message(sent, message, self.words());
         if sending != departure {
             words.iter_mut().for_each(|words| *words = format!("duplicate {words}"));
         }

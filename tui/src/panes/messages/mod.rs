@@ -11,10 +11,10 @@ mod draw;
 pub mod index;
 #[cfg(test)]
 mod tests;
-mod words;
 
 use std::cmp::Ordering;
 
+use tribunal::trace::narration::label;
 use tribunal::ids::{ProcessId, Step};
 use tribunal::trace::view::{PartitionView, ProcessState};
 
@@ -200,7 +200,7 @@ fn title(model: &Model, process: ProcessId) -> LaneTitle {
         ProcessState::NotStarted | ProcessState::Up if is_leader => ('★', "leader".to_owned(), theme::leader()),
         // Only the isolated side of a network partition is marked.
         ProcessState::NotStarted | ProcessState::Up => {
-            (' ', words::role(process, model.recording.messages.is_producer(process)).to_owned(), theme::strong())
+            (' ', label::role(process, model.recording.messages.is_producer(process)).to_owned(), theme::strong())
         }
     };
     LaneTitle { sign, name, state, style }

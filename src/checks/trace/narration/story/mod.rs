@@ -10,10 +10,10 @@ mod quorum;
 mod storage;
 mod what;
 
-use super::cause;
-use super::course::Course;
-use super::find;
-use super::trace::event_at;
+use crate::trace::cause;
+use crate::trace::course::Course;
+use crate::trace::find;
+use crate::trace::trace::event_at;
 use tribunal_model::event::{Event, EventText, Fact, Names, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Duration;

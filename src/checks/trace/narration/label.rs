@@ -1,11 +1,11 @@
 //! Messages and events in two or three words. Each text has alternatives, the longest first: the view takes the first that fits.
 
-use tribunal::event::{
+use crate::trace::{Names, fold};
+use tribunal_model::event::{
     ApiKey, ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, Mark, MessageFacts, QuorumRole, RaftFact,
     ReplicaFact, WorldFact, event_at, is_internal,
 };
-use tribunal::ids::{Offset, ProcessId, Step, TopicPartition};
-use tribunal::trace::{Names, fold};
+use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 
 /// How many events before a sending are searched for the records that it carries.
 const SEARCHED: u32 = 512;
@@ -14,14 +14,14 @@ const KEY: usize = 10;
 
 /// What the texts use besides the event.
 #[derive(Clone, Copy)]
-pub struct WordsContext<'a> {
+pub struct LabelContext<'a> {
     pub events: &'a [Event],
     pub names: &'a Names,
     /// Whether a text has to say which partition it is about.
     pub names_partition: bool,
 }
 
-impl<'a> WordsContext<'a> {
+impl<'a> LabelContext<'a> {
     /// Adds the partition to the longest alternative, if there are several.
     fn about(self, partition: Option<TopicPartition>, mut words: Vec<String>) -> Vec<String> {
         if self.names_partition
@@ -46,7 +46,7 @@ fn range(first: Offset, last: Offset) -> String {
 
 /// A message, for the line between two processes.
 #[must_use]
-pub fn message(sending: &Event, message: &MessageFacts, ctx: WordsContext<'_>) -> Vec<String> {
+pub fn message(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Vec<String> {
     if let Some(error) = message.error {
         return vec![format!("! {}", error.name())];
     }
@@ -100,7 +100,7 @@ fn short(api: ApiKey) -> &'static str {
 }
 
 /// The key of the first record that a produce request carries, with `…` if there are more.
-fn keys_of(sending: &Event, message: &MessageFacts, ctx: WordsContext<'_>) -> Option<String> {
+fn keys_of(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Option<String> {
     let partition = message.partition?;
     let cause = sending.trail.cause.some()?;
     let mut sends = ctx.before(sending.step).take_while(|event| event.step >= cause).filter_map(|event| match &event.fact {
@@ -118,7 +118,7 @@ fn keys_of(sending: &Event, message: &MessageFacts, ctx: WordsContext<'_>) -> Op
 }
 
 /// The last record of a fetched batch, if its sender has appended it shortly before.
-fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: WordsContext<'_>) -> Option<Offset> {
+fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelContext<'_>) -> Option<Offset> {
     if message.batches != 1 {
         return None;
     }
@@ -134,7 +134,7 @@ fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: WordsCont
 
 /// An event in the lane of its process.
 #[must_use]
-pub fn event(event: &Event, ctx: WordsContext<'_>) -> Vec<String> {
+pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     let words = match &event.fact {
         Fact::Log(fact) => log(fact),
         Fact::Replica(fact) => replica(fact),
@@ -157,7 +157,7 @@ pub fn event(event: &Event, ctx: WordsContext<'_>) -> Vec<String> {
 
 /// The sign of an event.
 #[must_use]
-pub fn mark(event: &Event, ctx: WordsContext<'_>) -> Mark {
+pub fn mark(event: &Event, ctx: LabelContext<'_>) -> Mark {
     match &event.fact {
         // Their texts search for the record's key, which takes long.
         Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::PollReturned { .. }) => Mark::Received,
@@ -198,7 +198,7 @@ fn replica(fact: &ReplicaFact) -> Option<Vec<String>> {
     })
 }
 
-fn client(fact: &ClientFact, ctx: WordsContext<'_>) -> Option<Vec<String>> {
+fn client(fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
     Some(match fact {
         ClientFact::SendInvoked { partition, record, .. } => {
             let key = record.key.as_ref().map_or_else(|| "a record".to_owned(), |key| ctx.names.keys(*partition).words(key, KEY));
@@ -238,7 +238,7 @@ fn client(fact: &ClientFact, ctx: WordsContext<'_>) -> Option<Vec<String>> {
     })
 }
 
-fn owned(verb: &str, partitions: &[TopicPartition], ctx: WordsContext<'_>) -> Vec<String> {
+fn owned(verb: &str, partitions: &[TopicPartition], ctx: LabelContext<'_>) -> Vec<String> {
     let names: Vec<String> = partitions.iter().map(|partition| ctx.names.partition(*partition)).collect();
     let all = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
     vec![format!("{verb} {all}"), format!("{verb} {}", partitions.len())]
@@ -321,5 +321,21 @@ pub fn role(process: ProcessId, is_producer: bool) -> &'static str {
         ProcessId::Controller(_) => "controller",
         ProcessId::Broker(_) => "broker",
         ProcessId::World => "",
+    }
+}
+
+/// Returns the base sentence of an event without the producer's `acks` setting, so that two runs which differ only in that setting
+/// have the same text for the same outcome.
+#[must_use]
+pub fn without_acks(event: &Event, names: &Names, events: &[Event]) -> String {
+    match &event.fact {
+        Fact::Client(ClientFact::SendInvoked { partition, record, .. }) => {
+            let key = record.key.as_ref().map(|key| format!("\"{}\"", names.keys(*partition).words(key, 24)));
+            format!("sends {} to {}", key.as_deref().unwrap_or("a record"), names.partition(*partition))
+        }
+        Fact::Client(ClientFact::SendAcknowledged { partition, offset: Some(offset), by: Some(by), .. }) => {
+            format!("receives the acknowledgment for offset {offset} of {} from {by}", names.partition(*partition))
+        }
+        _ => event.text(names, events).words,
     }
 }

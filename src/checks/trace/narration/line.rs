@@ -6,7 +6,7 @@
 //!  2.031s  b1  · advances high watermark orders-0 6 → 7                          (#412 because #409)
 //! ```
 
-use super::cause;
+use crate::trace::cause;
 use tribunal_model::event::{Event, EventText, Names};
 
 pub use tribunal_model::event::Mark;

@@ -1,0 +1,33 @@
+//! Turns events into English.
+//!
+//! Each event has one base sentence, which is declared with the event so that a new event is one table entry
+//! ([`Event::text`](tribunal_model::event::Event::text)). This module builds every other description of events. Commands and views
+//! choose a form and lay it out, but they do not describe events themselves.
+//!
+//! | form | example | used by |
+//! |---|---|---|
+//! | [`label`] | `truncate 2 → 1` | the Messages view |
+//! | [`line`](mod@line) | the base sentence with its time, process, step and cause | `run --long`, `explain`, `diff` |
+//! | [`timeline`] | `truncates offset 1 of orders-0 to match the new leader` | `run` |
+//! | [`story`] | a few sentences about an event, its causes and the next key event | the terminal UI |
+//! | [`life`] | the history of one record | `--follow` |
+//!
+//! All plurals come from [`counted`].
+
+pub mod label;
+pub mod life;
+pub mod line;
+pub mod story;
+pub mod timeline;
+
+pub use tribunal_model::event::{counted, plural};
+
+/// Joins names as in a sentence: `b1`, `b1 and b2`, `b1, b2 and b3`.
+#[must_use]
+pub fn listed<T: AsRef<str>>(names: &[T]) -> String {
+    match names.iter().map(AsRef::as_ref).collect::<Vec<_>>().as_slice() {
+        [] => String::new(),
+        [only] => (*only).to_owned(),
+        [rest @ .., last] => format!("{} and {last}", rest.join(", ")),
+    }
+}

@@ -1,0 +1,167 @@
+//! `tribunal run` runs a scenario and reports what happened.
+
+mod printer;
+mod report;
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use tribunal::scenario::Scenario;
+use tribunal::sim::host::HostKind;
+use tribunal::time::Duration;
+use tribunal::trace::metrics;
+use tribunal::trial::{Outcome, Trial};
+use tribunal_tui::files;
+
+use super::distances::DistanceCosts;
+use super::problem::Problem;
+use super::source::ScenarioOptions;
+use super::stopwatch::Stopwatch;
+use super::{ExitVerdict, history, json, output};
+use printer::Printer;
+use report::{Events, Report};
+
+/// Run a scenario and report what happened.
+#[derive(Args, Debug)]
+pub(crate) struct Run {
+    #[command(flatten)]
+    options: ScenarioOptions,
+    /// What executes the run; every host gives the same run.
+    #[arg(long, value_enum, default_value_t = HostChoice::Plain)]
+    host: HostChoice,
+    /// Save the trace to this file.
+    #[arg(long, value_name = "FILE")]
+    trace: Option<PathBuf>,
+    /// Write Kafka's own metrics over the run to this file, as comma-separated values: a sample each 100 ms.
+    #[arg(long, value_name = "FILE")]
+    metrics: Option<PathBuf>,
+    /// Write what the clients called and were answered to this file, as Jepsen's tests of Kafka do (EDN).
+    #[arg(long, value_name = "FILE")]
+    history: Option<PathBuf>,
+    /// One JSON object instead of text.
+    #[arg(long)]
+    json: bool,
+    /// Print only the trace hash and the result.
+    #[arg(long)]
+    quiet: bool,
+    /// Add the table of all checks to the report.
+    #[arg(long, conflicts_with_all = ["quiet", "json"])]
+    checks: bool,
+    /// Print the long report: about 200 events with their steps, the table of checks and the details of each violation.
+    #[arg(long, conflicts_with_all = ["quiet", "json"])]
+    long: bool,
+    /// Print the long report with every event at which `watch` stops.
+    #[arg(long, conflicts_with_all = ["quiet", "json"])]
+    steps: bool,
+    /// Print the long report with every event.
+    #[arg(long, conflicts_with_all = ["quiet", "json"])]
+    all: bool,
+    /// Warnings count as failures.
+    #[arg(long)]
+    strict: bool,
+    /// Also run the scenario under each of its `[[rules]]`.
+    #[arg(long)]
+    rules: bool,
+}
+
+/// A time-out is usually longer than this, so that what it causes shows.
+const METRICS_INTERVAL: Duration = Duration::from_millis(100);
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum HostChoice {
+    /// A plain loop.
+    Plain,
+    /// The same loop in one madsim task.
+    Inline,
+    /// Each process is a madsim node.
+    Nodes,
+}
+
+impl From<HostChoice> for HostKind {
+    fn from(host: HostChoice) -> Self {
+        match host {
+            HostChoice::Plain => Self::Plain,
+            HostChoice::Inline => Self::Inline,
+            HostChoice::Nodes => Self::Nodes,
+        }
+    }
+}
+
+impl Run {
+    pub(crate) fn execute(&self) -> Result<ExitVerdict, Problem> {
+        let scenario = self.options.read()?;
+        let mut verdict = self.one(&scenario)?;
+        if self.rules {
+            for rule in &scenario.rules {
+                let under_rule = scenario.with_settings(&rule.set)?;
+                if self.one(&under_rule)? == ExitVerdict::NotMet {
+                    verdict = ExitVerdict::NotMet;
+                }
+            }
+        }
+        Ok(verdict)
+    }
+
+    fn one(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
+        let seed = self.options.seed.unwrap_or(scenario.seed);
+        let keep_trace = self.trace.is_some() || self.metrics.is_some() || self.history.is_some() || !(self.quiet || self.json);
+        // What distances cost is measured in the events.
+        let keep_trace = keep_trace || (self.json && !scenario.geography.regions.is_empty());
+        let host = available(self.host);
+        let started = Stopwatch::start();
+        let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
+        let wall_us = started.elapsed().0;
+        if let Some(missed) = outcome.summary.faults.iter().find(|fault| !fault.is_random && fault.effect.was_missed) {
+            let help = "a role is resolved at the time of the fault, from the newest committed metadata";
+            return Err(Problem::with_help(format!("the target of this fault matched no process: {}", missed.text), help));
+        }
+        if let (Some(path), Some(trace)) = (&self.trace, &outcome.trace) {
+            trace.write(path).map_err(|error| Problem::new(error.to_string()))?;
+        }
+        if let (Some(path), Some(trace)) = (&self.metrics, &outcome.trace) {
+            let samples = metrics::sample_with(&trace.events, METRICS_INTERVAL, &scenario.promises().read_committed);
+            let written = files::replace(path, &metrics::to_csv(&samples, &trace.names()));
+            written.map_err(|error| Problem::new(format!("{}: cannot be written: {error}", path.display())))?;
+        }
+        if self.json {
+            let mut told = json::of_run(scenario, &outcome, wall_us);
+            if let (Some(keys), Some(costs)) =
+                (told.as_object_mut(), DistanceCosts::of(&scenario.geography, outcome.trace.as_ref()))
+            {
+                keys.insert("distances".to_owned(), costs.json());
+            }
+            output::line(&told.to_string())?;
+        } else {
+            self.print(scenario, &outcome)?;
+        }
+        // After the verdict, which a full disk does not take away.
+        if let (Some(path), Some(trace)) = (&self.history, &outcome.trace) {
+            history::write(path, &trace.events, &scenario.drawn(seed).promises())?;
+        }
+        let strict_failure = self.strict && !outcome.warnings.is_empty();
+        Ok(if outcome.met == Some(false) || strict_failure { ExitVerdict::NotMet } else { ExitVerdict::Met })
+    }
+
+    fn print(&self, scenario: &Scenario, outcome: &Outcome) -> Result<(), Problem> {
+        let command = self.options.command_as_typed(&scenario.settings);
+        let report = Report { scenario, outcome, command, printer: Printer::stdout() };
+        match outcome.trace.as_ref().filter(|_| !self.quiet) {
+            None => report.print_result(true),
+            Some(trace) if self.all => report.print_long(trace, Events::All),
+            Some(trace) if self.steps => report.print_long(trace, Events::Key),
+            Some(trace) if self.long => report.print_long(trace, Events::Summarized),
+            Some(trace) => report.print_short(trace, self.checks),
+        }
+    }
+}
+
+/// A build without `--cfg madsim` has only the plain loop, which gives the same run.
+fn available(host: HostChoice) -> HostKind {
+    match HostKind::from(host).available() {
+        Ok(host) => host,
+        Err(why) => {
+            eprintln!("{why}");
+            HostKind::Plain
+        }
+    }
+}

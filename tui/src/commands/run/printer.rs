@@ -1,0 +1,113 @@
+//! Prints lines with color and word wrap on a terminal, and unchanged into a pipe or a file.
+
+use std::io::{IsTerminal as _, Write as _};
+
+use crossterm::terminal;
+use tribunal::event::Mark;
+
+use crate::commands::output;
+use crate::commands::problem::Problem;
+
+/// Text is never wrapped to fewer columns than this.
+const WIDTH_MIN: usize = 40;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Color {
+    Plain,
+    Faint,
+    Good,
+    Warning,
+    Bad,
+}
+
+impl Color {
+    pub(super) fn for_mark(mark: Mark) -> Self {
+        match mark {
+            Mark::Crash | Mark::Lost | Mark::Refused => Self::Bad,
+            Mark::Fault | Mark::Cut | Mark::Clock => Self::Warning,
+            Mark::Elected | Mark::Back => Self::Good,
+            _ => Self::Plain,
+        }
+    }
+
+    fn ansi_code(self) -> Option<&'static str> {
+        match self {
+            Self::Plain => None,
+            Self::Faint => Some("\x1b[2m"),
+            Self::Good => Some("\x1b[32m"),
+            Self::Warning => Some("\x1b[33m"),
+            Self::Bad => Some("\x1b[31m"),
+        }
+    }
+}
+
+pub(super) struct Printer {
+    /// The width of the terminal in columns, or `None` if standard output is not a terminal.
+    width: Option<usize>,
+}
+
+impl Printer {
+    pub(super) fn stdout() -> Self {
+        let size = terminal::size().ok().filter(|_| std::io::stdout().is_terminal());
+        Self { width: size.map(|(width, _)| usize::from(width).max(WIDTH_MIN)) }
+    }
+
+    /// Prints each line of `text`.
+    pub(super) fn text(&self, color: Color, text: &str) -> Result<(), Problem> {
+        text.lines().try_for_each(|line| write(color, &wrap(&output::shown(line), self.width, 2)))
+    }
+
+    /// Prints `text` after `prefix`. Wrapped lines are aligned with the start of `text`.
+    pub(super) fn row(&self, color: Color, prefix: &str, text: &str) -> Result<(), Problem> {
+        let prefix = output::in_line(prefix);
+        write(color, &wrap(&format!("{prefix}{}", output::in_line(text)), self.width, prefix.chars().count()))
+    }
+
+    /// Prints a command without wrapping it, so that the user can copy it as one line.
+    pub(super) fn command(prefix: &str, command: &str) -> Result<(), Problem> {
+        output::line(&format!("{prefix}{}", output::in_line(command)))
+    }
+}
+
+fn write(color: Color, rows: &[String]) -> Result<(), Problem> {
+    // `anstream` removes the colors if the output is not a terminal or if NO_COLOR is set.
+    let mut out = anstream::stdout().lock();
+    for row in rows {
+        match color.ansi_code() {
+            Some(code) => writeln!(out, "{code}{row}\x1b[0m")?,
+            None => writeln!(out, "{row}")?,
+        }
+    }
+    Ok(())
+}
+
+/// Breaks a line between words. A word that is longer than the width is left for the terminal to break.
+fn wrap(line: &str, width: Option<usize>, indent: usize) -> Vec<String> {
+    let Some(width) = width else { return vec![line.trim_end().to_owned()] };
+    let mut rows = vec![String::new()];
+    for word in line.split_inclusive(' ') {
+        let Some(row) = rows.last_mut() else { break };
+        let is_full = row.chars().count() + word.trim_end().chars().count() > width;
+        if is_full && !row.trim().is_empty() {
+            rows.push(" ".repeat(indent.min(width / 2)) + word.trim_start());
+        } else {
+            row.push_str(word);
+        }
+    }
+    rows.iter().map(|row| row.trim_end().to_owned()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_line_continues_below_its_text_on_a_terminal_only() {
+        let line = "  Cause  With acks=1, the leader responds before any follower has the record.";
+        assert_eq!(
+            wrap(line, Some(50), 9),
+            ["  Cause  With acks=1, the leader responds before", "         any follower has the record."]
+        );
+        assert_eq!(wrap(line, None, 9), [line]);
+    }
+}

@@ -1,0 +1,303 @@
+//! The text that `tribunal run` prints: what happened, the cause, the fix and the result.
+
+use tribunal::check::loss::Verdict;
+use tribunal::check::{Account, CheckResult, Status, claim};
+use tribunal::event::{Acks, counted};
+use tribunal::ids::Step;
+use tribunal::scenario::{LeftOut, ProducerSpec, Scenario, ScenarioKind, embedded};
+use tribunal::trace::fold::{self, Folded, Part};
+use tribunal::trace::narration::line::line;
+use tribunal::trace::narration::timeline::{self, TimelineLine};
+use tribunal::trace::{PROGRAM, Trace};
+use tribunal::trial::Outcome;
+
+use super::printer::{Color, Printer};
+use crate::commands::distances::DistanceCosts;
+use crate::commands::output;
+use crate::commands::problem::Problem;
+
+/// The checks that report a lost record, with the strongest guarantee first.
+const LOSS_CHECKS: [&str; 2] = ["acks-all-durable", "any-ack-durable"];
+
+/// The events that the long report lists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Events {
+    /// About 200 key events, with summaries of the others.
+    Summarized,
+    Key,
+    All,
+}
+
+pub(super) struct Report<'a> {
+    pub(super) scenario: &'a Scenario,
+    pub(super) outcome: &'a Outcome,
+    /// The command that repeats the run.
+    pub(super) command: String,
+    pub(super) printer: Printer,
+}
+
+impl Report<'_> {
+    /// Prints the default report, which is the same on a terminal and in a pipe.
+    pub(super) fn print_short(&self, trace: &Trace, lists_checks: bool) -> Result<(), Problem> {
+        self.print_heading(embedded(&self.scenario.name).is_none())?;
+        let violated: Vec<&CheckResult> = self.violated().collect();
+        let lost = self.outcome.account.as_ref().map_or(0, Account::lost_records);
+        // A loss is explained even if the settings of the run do not guarantee durability.
+        let is_loss = |check: &&CheckResult| lost > 0 && check.place.is_some() && check.step.is_some();
+        let loss = LOSS_CHECKS.iter().filter_map(|name| self.outcome.check(name)).find(is_loss);
+        let explained = loss.or(violated.first().copied());
+        let verdict = explained.map(|check| self.outcome.verdict_with_command(check, Some(&self.command)));
+        let record = verdict.as_ref().and_then(Verdict::lost_record);
+
+        let names = trace.names();
+        self.print_timeline(&match record {
+            Some(record) => timeline::of_record(&trace.events, &names, &record.history),
+            None => timeline::of_run(&trace.events, &names, &self.violation_steps()),
+        })?;
+        if let Some((check, verdict)) = explained.zip(verdict.as_ref()) {
+            output::line("")?;
+            self.print_problem(check, verdict, lost)?;
+        }
+        self.print_clients(trace, record.is_some())?;
+        if lists_checks {
+            self.print_table()?;
+        }
+        output::line("")?;
+        self.print_result(false)
+    }
+
+    /// Prints the events with their steps and causes, the table of checks and the details of each violation.
+    pub(super) fn print_long(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
+        self.print_heading(true)?;
+        output::line("")?;
+        self.print_events(trace, events)?;
+        self.print_table()?;
+        self.print_violations()?;
+        self.print_clients(trace, false)?;
+        output::line("")?;
+        self.print_result(true)
+    }
+
+    /// Prints the warnings, the measurements and the result. The result is always the last line.
+    pub(super) fn print_result(&self, shows_hash: bool) -> Result<(), Problem> {
+        let Self { scenario, outcome, printer, .. } = self;
+        if shows_hash {
+            let (events, hash, seed) = (counted(outcome.summary.events, "event"), outcome.hash, outcome.seed);
+            printer.text(Color::Faint, &format!("{events}, hash {hash:016x}, seed {seed:#x}, version {PROGRAM}"))?;
+        }
+        for warning in &outcome.warnings {
+            printer.row(Color::Warning, "warning: ", warning)?;
+        }
+        let counts = &outcome.counts;
+        let pending = counts.sends.saturating_sub(counts.acked + counts.unknown + counts.failed);
+        if pending > 0 {
+            printer.text(Color::Plain, &format!("{} had no response when the run ended.", counted(pending, "send")))?;
+        }
+        printer.text(Color::Plain, &measurements(scenario, outcome))?;
+        printer.text(Color::Plain, &self.check_counts())?;
+        let has_problem = self.violated().next().is_some() || outcome.account.as_ref().is_some_and(|it| it.lost_records() > 0);
+        let color = match outcome.met {
+            Some(false) => Color::Bad,
+            _ if has_problem => Color::Warning,
+            _ => Color::Good,
+        };
+        printer.text(color, &outcome.conclusion(scenario))
+    }
+
+    fn violated(&self) -> impl Iterator<Item = &CheckResult> {
+        self.outcome.checks.iter().filter(|check| check.status == Status::Violated)
+    }
+
+    fn violation_steps(&self) -> Vec<Step> {
+        self.violated().filter_map(|check| check.step).collect()
+    }
+
+    /// `explains_defaults` adds a note about a default that differs from Kafka's, for the author of the scenario.
+    fn print_heading(&self, explains_defaults: bool) -> Result<(), Problem> {
+        let scenario = self.scenario;
+        let variant = scenario.rule().map(|rule| format!(" (variant `{}`)", rule.name)).unwrap_or_default();
+        let colon = if scenario.story.is_empty() { "" } else { ":" };
+        self.printer.text(Color::Plain, &format!("{}{variant}{colon} {}", scenario.name, scenario.story))?;
+        self.printer.text(Color::Faint, &setup(scenario, self.outcome.seed, explains_defaults))
+    }
+
+    fn print_timeline(&self, lines: &[TimelineLine]) -> Result<(), Problem> {
+        output::line("")?;
+        let width = lines.iter().map(|line| line.subject.chars().count()).max().unwrap_or(0);
+        for TimelineLine { at, subject, text, mark } in lines {
+            let prefix = format!("{:>8}  {subject:<width$}  ", at.to_string());
+            match mark {
+                Some(mark) => self.printer.row(Color::for_mark(*mark), &prefix, text)?,
+                None => self.printer.row(Color::Faint, &prefix, &format!("… {text}"))?,
+            }
+        }
+        Ok(())
+    }
+
+    /// Prints the most important problem of the run, with its cause and its fix.
+    fn print_problem(&self, check: &CheckResult, verdict: &Verdict, lost: u64) -> Result<(), Problem> {
+        const INDENT: &str = "         ";
+        let printer = &self.printer;
+        match verdict.lost_record() {
+            Some(record) => {
+                let (records, first) = (counted(lost.max(1), "acknowledged record"), if lost > 1 { "including " } else { "" });
+                printer.row(Color::Bad, "Data loss: ", &format!("{records} ({first}{})", record.description))?;
+            }
+            None => {
+                printer.row(Color::Bad, "Violation: ", &check.detail)?;
+                let step = check.step.map(|step| format!(", at step {}", step.0)).unwrap_or_default();
+                printer.row(Color::Plain, "  Check  ", &format!("{}{step}", check.name))?;
+            }
+        }
+        if let Some(cause) = verdict.cause() {
+            printer.row(Color::Plain, "  Cause  ", cause)?;
+        }
+        // The scenario's own advice applies to the settings in its file.
+        let advice = Some(&self.scenario.fixed_by).filter(|advice| !advice.is_empty() && self.scenario.settings.is_empty());
+        match (verdict.fix(), advice) {
+            (Some(fix), _) if fix.is_confirmed => {
+                let effect = match verdict.producer() {
+                    Some(_) if self.scenario.producers.len() == 1 => "This run then loses nothing:".to_owned(),
+                    Some(producer) => format!("{producer} then loses nothing in this run:"),
+                    None => "The check then passes in this run:".to_owned(),
+                };
+                printer.row(Color::Plain, "  Fix    ", &format!("Set {}. {effect}", fix.settings.join(" and ")))?;
+            }
+            (_, Some(advice)) => return printer.row(Color::Plain, "  Fix    ", advice),
+            (Some(fix), None) => printer.row(Color::Plain, "  Fix    ", &fix.text)?,
+            (None, None) => {}
+        }
+        verdict.fix_command().map_or(Ok(()), |command| Printer::command(INDENT, &command))
+    }
+
+    /// Prints the client summary. `is_loss_explained` omits a loss that the report has already described.
+    fn print_clients(&self, trace: &Trace, is_loss_explained: bool) -> Result<(), Problem> {
+        if let Some(mut summary) = self.outcome.account.clone() {
+            let causes: usize = summary.producers.iter().map(|producer| producer.lost.len()).sum();
+            if is_loss_explained && causes == 1 {
+                summary.producers.iter_mut().for_each(|producer| producer.lost.clear());
+            }
+            if !(is_loss_explained && summary.lines().is_empty()) {
+                self.printer.text(Color::Plain, &format!("\n{summary}"))?;
+            }
+        }
+        if let Some(costs) = DistanceCosts::of(&self.scenario.geography, Some(trace)) {
+            self.printer.text(Color::Plain, &format!("\n{}\n{}", costs.regions_text(), costs.costs_text()))?;
+        }
+        Ok(())
+    }
+
+    /// Returns a line such as `Checks: 24 passed, 23 not applicable, 1 violated: any-ack-durable`.
+    fn check_counts(&self) -> String {
+        let named = |statuses: &[Status]| -> Vec<&str> {
+            self.outcome.checks.iter().filter(|check| statuses.contains(&check.status)).map(|check| check.name).collect()
+        };
+        let (passed, skipped) = (named(&[Status::Ok]).len(), named(&[Status::NotExercised, Status::NotPromised]).len());
+        let mut text = format!("Checks: {passed} passed, {skipped} not applicable");
+        if let at_risk @ 1.. = named(&[Status::AtRisk]).len() {
+            text += &format!(", {at_risk} at risk");
+        }
+        let violated = named(&[Status::Violated]);
+        if !violated.is_empty() {
+            text += &format!(", {} violated: {}", violated.len(), violated.join(", "));
+        }
+        text
+    }
+
+    fn print_events(&self, trace: &Trace, events: Events) -> Result<(), Problem> {
+        let names = trace.names();
+        let print = |event| output::line(&line(event, &names, &trace.events));
+        if events != Events::Summarized {
+            return trace.events.iter().filter(|event| events == Events::All || event.is_beat()).try_for_each(print);
+        }
+        let mut hint = " (--all shows them)";
+        for part in fold::fold(&trace.events, &names, &self.violation_steps(), fold::LINES) {
+            match part {
+                Part::Shown(step) => trace.event(step).map_or(Ok(()), print)?,
+                Part::Folded(Folded { first, last, text, .. }) => {
+                    let time = trace.event(first).map(|event| event.at.to_string()).unwrap_or_default();
+                    output::line(&format!("{time:>8}  {:<4} … {text}, {first} to {last}{hint}", ""))?;
+                    hint = "";
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Prints the status, the name and the guarantee of each check.
+    fn print_table(&self) -> Result<(), Problem> {
+        output::line("\nChecks")?;
+        for check in &self.outcome.checks {
+            let symbol = match check.status {
+                Status::Ok => "✓",
+                Status::AtRisk => "~",
+                Status::Violated => "✗",
+                Status::NotExercised | Status::NotPromised => "·",
+            };
+            let guarantee = claim(check.name).map_or("", |claim| claim.sentence);
+            output::line(&format!("  {symbol} {:<14} {:<24} {guarantee}", check.status.label(), check.name))?;
+        }
+        let print_miscount = |miscount| output::line(&format!("  ✗ {:<14} {:<24} {miscount}", Status::Violated.label(), "counts"));
+        self.outcome.miscounts.iter().try_for_each(print_miscount)
+    }
+
+    /// Explains each violated check. A lost record that violates two checks is explained once.
+    fn print_violations(&self) -> Result<(), Problem> {
+        let mut explained: Vec<&CheckResult> = Vec::new();
+        for check in self.violated() {
+            output::line("")?;
+            let is_same =
+                |earlier: &&&CheckResult| earlier.place.is_some() && (earlier.place, earlier.step) == (check.place, check.step);
+            match explained.iter().find(is_same) {
+                Some(earlier) => output::line(&format!("{} was violated by the same record as {}", check.name, earlier.name))?,
+                None => output::line(&self.outcome.verdict_with_command(check, Some(&self.command)).to_string())?,
+            }
+            explained.push(check);
+        }
+        Ok(())
+    }
+}
+
+/// Describes the cluster and the seed, followed by the random settings of this seed.
+fn setup(scenario: &Scenario, seed: u64, explains_defaults: bool) -> String {
+    let cluster = &scenario.cluster;
+    let mut parts = vec![counted(cluster.brokers, "broker")];
+    if cluster.is_combined {
+        parts.push(format!("{} in combined mode", counted(cluster.voters, "controller")));
+    } else if cluster.voters > 1 {
+        parts.push(counted(cluster.voters, "controller"));
+    }
+    parts.extend((cluster.standbys > 0).then(|| counted(cluster.standbys, "standby controller")));
+    parts.extend(cluster.release.map(|release| format!("Kafka {release} behavior")));
+    parts.extend([format!("{} simulated", scenario.duration), format!("seed {seed:#x}")]);
+    let mut lines = vec![parts.join(", ")];
+
+    let settings: Vec<_> = scenario.draws(seed).into_iter().map(|(key, value)| format!("{key}={value}")).collect();
+    let LeftOut { kinds, clients } = scenario.left_out(seed);
+    let omitted: Vec<_> = kinds.into_iter().map(|kind| kind.word().to_owned()).chain(clients).collect();
+    for (label, items) in [("Random settings", settings), ("Omitted with this seed", omitted)] {
+        lines.extend((!items.is_empty()).then(|| format!("{label}: {}", items.join(", "))));
+    }
+    let is_not_idempotent =
+        |producer: &ProducerSpec| !producer.setup.config.enable_idempotence && producer.setup.config.acks == Acks::All;
+    if explains_defaults && scenario.edition == 1 && scenario.producers.iter().any(is_not_idempotent) {
+        lines.push("Unlike in Kafka, producers are not idempotent by default, because the file has no `edition = 2`.".to_owned());
+    }
+    lines.join("\n")
+}
+
+/// Returns the results of a scenario of the kind `measure`: its counts, and how long the partitions of each group had no owner.
+fn measurements(scenario: &Scenario, outcome: &Outcome) -> String {
+    if scenario.kind != ScenarioKind::Measure {
+        return String::new();
+    }
+    let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
+    let counts: Vec<_> = expected.iter().map(|spec| format!("{} {}", spec.count, spec.actual(&outcome.counts))).collect();
+    let counts = (!counts.is_empty()).then(|| format!("Measured: {}", counts.join(", ")));
+    let idle = outcome.idle_times.iter().map(|idle| {
+        let (group, protocol, gaps) = (&idle.group, idle.rebalancing.word(), counted(idle.gaps, "gap"));
+        let (total, longest) = (idle.total.0 / 1_000, idle.longest.0 / 1_000);
+        format!("Partitions of group {group} ({protocol}) had no owner for {total} ms in {gaps}; the longest gap was {longest} ms")
+    });
+    counts.into_iter().chain(idle).collect::<Vec<_>>().join("\n")
+}
