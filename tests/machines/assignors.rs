@@ -1,7 +1,8 @@
-//! The assignors of classic groups against Kafka's own client: 300 plans (tests/data/kafka-vectors).
+//! Compares the classic group assignors with 300 assignments from Kafka's own client (tests/data/kafka-vectors).
 //!
-//! Range and round robin agree to the letter. The sticky ones have to be as even and move no more. What Kafka's file holds
-//! for cooperative-sticky is the first round's plan, where a partition that changes its owner has none.
+//! The range and round-robin assignors must match exactly. The sticky assignors must be at least as balanced and must not move more
+//! partitions. For cooperative-sticky, Kafka's file holds the first round's assignment, in which a partition that changes owner is
+//! unassigned.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -78,7 +79,8 @@ impl Vector {
         self.members.iter().any(|member| member.subscription.topics.contains(topic))
     }
 
-    /// Kafka's client was handed topics without a subscriber and assigned them too: its quotas are not this group's.
+    /// Returns whether Kafka's client assigned topics that no member subscribes to, in which case its per-member quotas are not
+    /// comparable.
     fn deals_unwanted(&self) -> bool {
         self.kafka.values().flatten().any(|partition| !self.is_wanted(&partition.topic))
     }
@@ -101,7 +103,7 @@ impl Vector {
         }
     }
 
-    /// How many partitions are taken from members that still want them.
+    /// Counts the partitions that are taken away from members that still subscribe to them.
     fn moved(&self, plan: &Assignment) -> usize {
         let taken = |member: &AssignorMember| {
             let kept = plan.get(&member.member).expect("every member is in the plan");
@@ -111,7 +113,8 @@ impl Vector {
         self.members.iter().map(taken).sum()
     }
 
-    /// No partition can move along a chain of members from one that has two more: then no assignment is more even.
+    /// Asserts that the assignment is optimally balanced: no partition can move along a chain of members to a member with two fewer
+    /// partitions.
     fn assert_even(&self, plan: &Assignment) {
         for (giver, share) in plan {
             let mut reached: BTreeSet<&str> = BTreeSet::from([giver.as_str()]);
@@ -130,7 +133,7 @@ impl Vector {
         }
     }
 
-    /// The least sum of squares that Kafka's plan can come to, wherever what it withholds will go.
+    /// Returns the smallest sum of squared loads that Kafka's assignment can reach once its withheld partitions are assigned.
     fn least_unevenness(&self) -> usize {
         let given: BTreeSet<NamedPartition> = self.kafka.values().flatten().cloned().collect();
         let withheld: Vec<NamedPartition> = self.wanted().difference(&given).cloned().collect();
@@ -170,7 +173,7 @@ fn assert_agrees(strategy: Assignor, count: usize) {
     }
 }
 
-/// How many lines agree to the letter, and how many cannot be compared.
+/// Returns the number of vectors that match exactly and the number that cannot be compared.
 fn compare_sticky(strategy: Assignor, count: usize) -> (usize, usize) {
     let vectors = vectors(strategy.word());
     assert_eq!(vectors.len(), count, "no line of the vectors is left out");
@@ -239,9 +242,9 @@ fn the_newest_generation_owns_and_what_two_claim_in_it_is_free() {
         joined("b", &["t"], &[("t", 0), ("t", 2)], 5),
         joined("c", &["t"], &[("t", 2), ("t", 3)], 5),
     ];
-    // a keeps 1, b keeps 0, c keeps 3; 2 is free and goes to the first in turn.
+    // Member a keeps partition 1, b keeps 0, and c keeps 3. Partition 2 is free and goes to the first member.
     assert_eq!(planned(Assignor::Sticky, &members, &[("t", 4)]), ["a: t-1 t-2", "b: t-0", "c: t-3"]);
-    // Both claimants of 2 have to give it back first.
+    // Both members that claim partition 2 must revoke it first.
     assert_eq!(planned(Assignor::CooperativeSticky, &members, &[("t", 4)]), ["a: t-1", "b: t-0", "c: t-3"]);
 }
 
@@ -255,7 +258,8 @@ fn what_changes_hands_is_withheld_until_it_was_given_back() {
 
 #[test]
 fn a_chain_of_members_evens_out_what_no_single_move_can() {
-    // a has three and c nothing, but c wants only what b has: b passes one on and is given one.
+    // Member a has three partitions and c has none, but c only subscribes to b's topic. So b passes one partition to c and receives
+    // one from a.
     let members = [
         joined("a", &["t"], &[("t", 0), ("t", 1), ("t", 2)], 1),
         joined("b", &["t", "u"], &[("u", 0), ("u", 1)], 1),
@@ -266,7 +270,7 @@ fn a_chain_of_members_evens_out_what_no_single_move_can() {
     assert_eq!(sizes, [2, 2, 1], "{plan:?}");
 }
 
-/// The best there is, by trying all plans: the least sum of squares, and the fewest moves that reach it.
+/// Finds the optimum by brute force, returning the smallest sum of squared loads and the fewest moves that achieve it.
 fn best(vector: &Vector, left: &[NamedPartition], plan: &mut Assignment) -> (usize, usize) {
     let Some((first, rest)) = left.split_first() else { return (unevenness(plan), vector.moved(plan)) };
     let takers = vector.members.iter().filter(|member| member.subscription.topics.contains(&first.topic));
@@ -279,7 +283,7 @@ fn best(vector: &Vector, left: &[NamedPartition], plan: &mut Assignment) -> (usi
     outcomes.min().expect("a member subscribes to it")
 }
 
-/// Members with drawn subscriptions (a bit per topic), with the topics' numbers of partitions, and who owned each partition before.
+/// Builds a group from generated subscriptions (one bit per topic), partition counts, and previous partition owners.
 fn drawn(subscriptions: &[u32], counts: &[u32], owners: Vec<usize>) -> (BTreeMap<String, u32>, Vec<AssignorMember>) {
     let names = ["t", "u", "v"];
     let topics: BTreeMap<String, u32> = names.iter().zip(counts).map(|(name, count)| ((*name).to_owned(), *count)).collect();
@@ -327,7 +331,8 @@ proptest! {
         for strategy in [Assignor::Range, Assignor::RoundRobin, Assignor::Sticky] {
             vector.assert_whole(&vector.plan(strategy));
         }
-        // A partition that changes its owner under cooperative-sticky has none for a round; after it was revoked the next assignment is complete.
+        // With cooperative-sticky, a partition that changes owner is unassigned for one round. Once it is revoked, the next
+        // assignment is complete.
         let first = vector.plan(Assignor::CooperativeSticky);
         let mut given: Vec<&NamedPartition> = first.values().flatten().collect();
         let all = given.len();

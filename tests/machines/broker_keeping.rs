@@ -1,4 +1,5 @@
-//! What a broker lets go of, all its logs together: which one its cleaner takes, what it leaves alone, what an operator may delete.
+//! Tests cleanup across all of a broker's logs: which log the cleaner picks, which data it leaves alone, and what an operator may
+//! delete.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may fail loudly")]
 
@@ -21,7 +22,7 @@ fn millis(ms: u64) -> Duration {
     Duration::from_millis(ms)
 }
 
-/// One broker, configured so.
+/// Creates a single-broker cluster with the given setting.
 fn broker(key: &str, value: &str) -> Cluster {
     let mut cluster = Cluster::new();
     cluster.settings.config.set(key, value).unwrap();
@@ -33,7 +34,7 @@ fn start(cluster: &mut Cluster) {
     cluster.run(millis(500));
 }
 
-/// The next topic of that cluster, `t1` and on, of one partition; its segments hold one batch of [`append`] each.
+/// Creates a single-partition topic named `t1`, `t2` and so on. Each of its segments holds one batch from [`append`].
 fn topic(cluster: &mut Cluster, id: u32, config: &[(&str, &str)]) -> TopicPartition {
     let all = config.iter().chain(&[("segment.bytes", "1024")]);
     let config = all.map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
@@ -43,7 +44,7 @@ fn topic(cluster: &mut Cluster, id: u32, config: &[(&str, &str)]) -> TopicPartit
     TopicPartition::new(TopicId(id), PartitionIndex(0))
 }
 
-/// So many batches, each of so many records of one key.
+/// Appends `batches` batches, each with `records` records that share one key.
 fn append(cluster: &mut Cluster, partition: TopicPartition, (batches, records): (usize, usize)) {
     let value = vec![b'v'; 600 / records];
     for _ in 0..batches {
@@ -66,7 +67,7 @@ fn append(cluster: &mut Cluster, partition: TopicPartition, (batches, records): 
     }
 }
 
-/// Which logs the broker began to clean, in order.
+/// Returns the logs that the broker started cleaning, in order.
 fn cleaned(cluster: &Cluster) -> Vec<TopicPartition> {
     let began = |fact: &Fact| match fact {
         Fact::Log(LogFact::CleaningStarted { partition, .. }) => Some(*partition),
@@ -84,7 +85,7 @@ fn the_dirtiest_log_is_cleaned_first() {
     append(&mut cluster, other, (3, 1));
     cluster.run(millis(10_000));
     assert_eq!(cleaned(&cluster), [one, other], "each once");
-    // One becomes a little dirtier, the other much, between two looks of the cleaner.
+    // Between two cleaner runs, one log becomes slightly dirty and the other very dirty.
     append(&mut cluster, one, (2, 1));
     append(&mut cluster, other, (6, 1));
     cluster.run(millis(10_000));

@@ -1,4 +1,4 @@
-//! What the cleaner makes of a batch, against Apache Kafka's own `MemoryRecords.filterTo`: 120 runs of batches, byte for byte.
+//! Compares the cleaner's output byte for byte with Apache Kafka's `MemoryRecords.filterTo`, on 120 sequences of batches.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -27,7 +27,7 @@ fn rule(word: &Value) -> BatchRule {
     }
 }
 
-/// Cleans the batches of one line as it says; `how` packs them before.
+/// Cleans the batches of one test vector, after compressing them with `how`.
 fn cleaned(vector: &Value, how: Compression) -> Vec<Bytes> {
     let number = |name: &str| vector[name].as_i64().expect("a number");
     let horizon = Timestamp(number("now")).plus(Duration::from_millis(number("delete_retention").cast_unsigned()));
@@ -44,7 +44,8 @@ fn cleaned(vector: &Value, how: Compression) -> Vec<Bytes> {
     batches.iter().zip(rules).filter_map(clean_one).collect()
 }
 
-/// The same batch, packed. Under LogAppendTime the producer's times are lost, which no reader sees.
+/// Returns a compressed copy of the batch. With LogAppendTime, the producer's timestamps are lost, but consumers never see them
+/// anyway.
 fn packed(batch: &Bytes, how: Compression) -> Bytes {
     let read = RecordBatch::decode(batch.clone()).expect("Kafka wrote it");
     if how == Compression::None {

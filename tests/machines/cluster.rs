@@ -1,4 +1,4 @@
-//! Brokers and a controller together, on a perfect network: do they find each other, replicate, fail over, and come back?
+//! Tests that brokers and a controller on a perfect network discover each other, replicate, fail over and recover.
 
 #![allow(clippy::unwrap_used, clippy::indexing_slicing, reason = "a test may fail loudly")]
 
@@ -31,7 +31,8 @@ fn batch(value: &'static str) -> Bytes {
     builder.build()
 }
 
-/// Three brokers and `orders-0` on all of them, b1 preferred. With a truncation named, unclean elections are allowed.
+/// Creates three brokers that all host `orders-0`, with b1 as the preferred leader. Passing a truncation rule also enables unclean
+/// leader elections.
 fn three_brokers(min_isr: &str, truncation: Option<tribunal::config::Truncation>) -> Cluster {
     let unclean = if truncation.is_some() { "true" } else { "false" };
     let mut cluster = Cluster::new();
@@ -97,7 +98,7 @@ fn consume(cluster: &mut Cluster, server: u16, from: u64) -> FetchResponse {
     }
 }
 
-/// Who leads `orders-0`, as this broker believes.
+/// Returns the leader of `orders-0` according to the given broker.
 fn leader_at(cluster: &mut Cluster, server: u16) -> Option<BrokerId> {
     let requested =
         cluster.ask(broker(server), MetadataRequest { topics: vec!["orders".to_owned()], ..MetadataRequest::default() });

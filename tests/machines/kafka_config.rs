@@ -1,16 +1,16 @@
-//! Our tables of configuration keys against the definitions of Apache Kafka 4.3.0: every key of Kafka's is accepted, and what is
-//! modelled has Kafka's default and range. Each deliberate difference is listed here with its reason.
+//! Compares our configuration tables with the definitions in Apache Kafka 4.3.0. Every Kafka key must be accepted, and every
+//! modeled key must have Kafka's default and range. Each deliberate difference is listed here with its reason.
 
 use std::collections::BTreeMap;
 
 use tribunal::config::known;
 use tribunal::config::{BrokerConfig, ConsumerConfig, Lookup, Owner, ProducerConfig, Profile, SYNONYMS, TopicConfig};
 
-/// Modelled keys with another default than Kafka's, by reason.
+/// The modeled keys whose default differs from Kafka's, grouped by reason.
 const OTHER_DEFAULTS: &[(&str, Owner, &[&str])] =
     &[("null: the default of log.dir counts, which is this directory", Owner::Broker, &["log.dirs"])];
 
-/// Modelled numbers with another range than Kafka's, by reason.
+/// The modeled numeric keys whose range differs from Kafka's, grouped by reason.
 const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
     (
         "Kafka takes any number, and a time below zero means nothing",
@@ -88,7 +88,7 @@ const OTHER_RANGES: &[(&str, Owner, &[&str])] = &[
     ("the cleaner reads something, and its map has room for one key", Owner::Broker, &["log.cleaner.dedupe.buffer.size"]),
 ];
 
-/// What Kafka says of a key.
+/// Kafka's definition of a key.
 struct Definition {
     kind: &'static str,
     default: &'static str,
@@ -96,7 +96,7 @@ struct Definition {
 }
 
 impl Definition {
-    /// The default as text; null is the empty text.
+    /// Returns the default as a string, with null mapped to the empty string.
     fn default_text(&self) -> &'static str {
         match self.default {
             "null" | "\"\"" => "",
@@ -104,7 +104,7 @@ impl Definition {
         }
     }
 
-    /// The least and the greatest value of a whole number; `None` for other types.
+    /// Returns the minimum and maximum of an integer key, or `None` for other types.
     fn bounds(&self) -> Option<(i64, i64)> {
         let (least, greatest) = match self.kind {
             "short" => (i64::from(i16::MIN), i64::from(i16::MAX)),
@@ -112,7 +112,7 @@ impl Definition {
             "long" => (i64::MIN, i64::MAX),
             _ => return None,
         };
-        // `[1,...]` or `[1,...,9]`
+        // The range has the form `[1,...]` or `[1,...,9]`.
         let inside = self.range.strip_prefix('[').and_then(|range| range.strip_suffix(']')).unwrap_or("");
         let (low, high) = inside.split_once(",...").unwrap_or(("", ""));
         Some((low.parse().unwrap_or(least), high.trim_start_matches(',').parse().unwrap_or(greatest)))
@@ -133,7 +133,7 @@ fn is_listed(list: &[(&str, Owner, &[&str])], owner: Owner, name: &str) -> bool 
     list.iter().any(|(_, whose, names)| *whose == owner && names.contains(&name))
 }
 
-/// A value as our own type writes it; `None` when that type cannot read it.
+/// Returns the value as our own type formats it, or `None` if that type cannot parse the value.
 fn as_written_here(owner: Owner, key: &str, value: &str) -> Option<String> {
     match owner {
         Owner::Broker => {
@@ -205,7 +205,7 @@ fn modelled_numbers_have_kafkas_ranges() {
     assert!(wrong.is_empty(), "other ranges that are not listed, or listed ones that are the same:\n{}", wrong.join("\n"));
 }
 
-/// A server's `log.roll.hours = 168` and a topic's `segment.ms = 604800000` are one default.
+/// A broker's `log.roll.hours = 168` and a topic's `segment.ms = 604800000` express the same default.
 #[test]
 fn a_servers_default_is_that_of_its_topics() {
     let definitions = definitions();

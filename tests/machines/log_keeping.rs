@@ -1,4 +1,4 @@
-//! What a log lets go of: retention and the cleaner, on one log, and a crash at every single effect of a cleaning.
+//! Tests retention and compaction on a single log, including a crash after each individual effect of a cleaning.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -46,7 +46,7 @@ fn append(log: &mut PartitionLog, records: &[(&str, Option<&str>)], cx: &mut Con
 
 type Folded = BTreeMap<Bytes, Bytes>;
 
-/// What a reader from `from` on ends with.
+/// Returns the final state of a consumer that starts reading at `from`.
 fn fold(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> Folded {
     let mut state = Folded::new();
     for bytes in log.read(from, END, u32::MAX, cx).expect("it is in the log") {
@@ -61,7 +61,7 @@ fn fold(log: &PartitionLog, from: Offset, cx: &mut Context<'_>) -> Folded {
     state
 }
 
-/// A compacted log of several segments.
+/// Builds a compacted log with several dirty segments.
 fn dirty_log(bench: &mut Bench) -> PartitionLog {
     let config = config(&[("cleanup.policy", "compact"), ("segment.bytes", "300"), ("min.cleanable.dirty.ratio", "0.01")]);
     bench.turn(|cx| {

@@ -1,6 +1,7 @@
-//! State machines and the parts below them, called directly: against recorded answers of Apache Kafka, golden scripts and laws.
+//! Tests the state machines and their components directly, using recorded Apache Kafka responses, golden scripts and property
+//! tests.
 //!
-//! One program, because cargo links each on its own and runs them one after another.
+//! All of these tests share one binary, because cargo links each test binary separately and runs them sequentially.
 
 mod assignors;
 mod authorizer;

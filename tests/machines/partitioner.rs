@@ -1,4 +1,5 @@
-//! The partitioner against Kafka's own client: 400 keys with their murmur2 and partition (tests/data/kafka-vectors).
+//! Compares the partitioner with Kafka's own client on 400 keys, checking the murmur2 hash and the partition
+//! (tests/data/kafka-vectors).
 
 use proptest::prelude::*;
 use serde_json::Value;

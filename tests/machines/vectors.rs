@@ -1,4 +1,5 @@
-//! Our codec against Apache Kafka's own client: 258 batches that it wrote, decoded, and made again byte for byte.
+//! Tests our record codec against 258 batches written by Apache Kafka's own client, decoding them and re-encoding them byte for
+//! byte.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -27,7 +28,7 @@ fn number(value: &Value) -> i64 {
     value.as_i64().expect("a number")
 }
 
-/// -1 is Kafka's word for "none".
+/// Parses a non-negative number. Kafka uses -1 to mean "none".
 fn natural(value: &Value) -> Option<u64> {
     u64::try_from(number(value)).ok()
 }
@@ -101,7 +102,7 @@ fn every_uncompressed_batch_is_encoded_to_kafkas_own_bytes() {
         if batch.header.attributes.compression() == Compression::None {
             let mut records = records(&vector);
             for (record, create_time) in records.iter_mut().zip(batch.create_times()) {
-                record.timestamp = create_time; // the leader's stamp hides it under LogAppendTime
+                record.timestamp = create_time; // with LogAppendTime, the leader's timestamp hides this value
             }
             assert_eq!(encode(&batch.header, &records), bytes);
             encoded += 1;

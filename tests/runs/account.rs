@@ -1,5 +1,5 @@
-//! What a run says its clients went through, whatever the checks promise; what an administrator was answered; and which setting
-//! would have kept a lost record, tried.
+//! Tests the client summary, which reports what clients experienced regardless of the checks. Also tests the reporting of admin
+//! responses and the search for a setting that would have prevented a loss.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::check::account::Account;
@@ -32,7 +32,7 @@ fn is_violated(check: &&CheckResult) -> bool {
     check.status == Status::Violated
 }
 
-/// Brokers, topic, one producer; and what a test adds.
+/// Builds a scenario with brokers, a topic and one producer, followed by the test's own additions.
 fn orders(brokers: u16, copies: u16, rest: &str) -> Scenario {
     read(&format!(
         "name = \"orders\"\nduration = \"20s\"\nprofile = \"kafka\"\n[cluster]\nbrokers = {brokers}\n[[topics]]\nname = \"orders\"\n\
@@ -122,7 +122,7 @@ fn a_hint_is_what_kept_the_record_when_it_was_tried() {
 
 #[test]
 fn a_setting_in_force_is_not_recommended() {
-    // Both copies are lost to disks, whatever is set: nothing that guards against an election helps.
+    // Disk failures destroy both replicas, so no setting that guards leader elections can help.
     let scenario = orders(
         2,
         2,
@@ -154,7 +154,7 @@ fn what_an_administrator_asks_is_answered_in_the_trace() {
     has(&format!("orders-0 Latest: {}", outcome.counts.acked));
 }
 
-/// What the clients of a scenario lived through, as `run` prints it.
+/// Returns a scenario's client summary as `run` prints it.
 fn told(text: &str) -> String {
     account(&hold(&read(text))).to_string()
 }
@@ -162,7 +162,7 @@ fn told(text: &str) -> String {
 const SHOP: &str =
     "edition = 2\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n";
 
-/// The producer is away for longer than its `transaction.timeout.ms`, and no message tells it.
+/// The producer is unreachable for longer than its `transaction.timeout.ms` and is not notified of the timeout.
 #[test]
 fn a_transaction_that_timed_out_and_its_refused_commit_are_told() {
     let text = told(&format!(
@@ -176,7 +176,7 @@ fn a_transaction_that_timed_out_and_its_refused_commit_are_told() {
     );
 }
 
-/// Three replicas of `__transaction_state` are wanted, and there is one broker.
+/// `__transaction_state` requires three replicas, but the cluster has only one broker.
 #[test]
 fn a_call_that_never_returned_is_told_and_so_is_a_load_that_was_never_sent() {
     let text = told(&format!(
@@ -195,13 +195,13 @@ fn clients_that_are_cut_off_from_the_start_have_waited_since_then() {
     let head = format!("name = \"cut\"\nduration = \"20s\"\n{}", SHOP.replace("brokers = 3", "brokers = 1"));
     let reader = "[[consumers]]\nid = \"c1\"\nassign = [\"orders-0\"]\nfrom = \"beginning\"\n";
     let reads = told(&format!("{head}load = {{ until = \"18s\", rate = 20 }}\n{reader}{}", cut("c1")));
-    // The first record could be read after 0.2 s.
+    // The first record became readable after 0.2 s.
     assert!(reads.contains("c1  orders-0: nothing read for 14.9s"), "{reads}");
     let writes = told(&format!("{head}load = {{ until = \"18s\", rate = 20 }}\n{}", cut("p1")));
     assert!(writes.contains("nothing sent for 15."), "{writes}");
 }
 
-/// A broker has two disks, and loses the one with the leader of orders-1. The producer as a whole never waits.
+/// A broker with two disks loses the disk that holds the leader of orders-1. The producer as a whole never stalls.
 #[test]
 fn a_single_partition_without_writes_is_named() {
     let text = told(
@@ -213,7 +213,7 @@ fn a_single_partition_without_writes_is_named() {
     assert!(text.contains("orders-1: no write acknowledged for 30."), "{text}");
 }
 
-/// The first attempt is given up, and its connection closed; the system sends it again until it arrives.
+/// The first attempt times out and its connection is closed, but TCP keeps retransmitting the request until it arrives.
 #[test]
 fn a_write_that_arrives_after_it_was_given_up_is_told() {
     let scenario = story("p5-old-price");

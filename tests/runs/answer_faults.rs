@@ -1,5 +1,5 @@
-//! Answers that a fault drops, holds back or replaces by an error: what the cluster has done, what the client learns, and what the trace
-//! says about it.
+//! Tests response faults, which drop a response, delay it, or replace it with an error. The tests check the cluster's state, the
+//! client's view and the trace.
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::error::ErrorCode;
@@ -11,7 +11,7 @@ use tribunal::trace::{View, cause};
 use tribunal::trial::what_if::{self, Target};
 use tribunal::trial::{Outcome, Trial};
 
-/// A producer that sends a record every 100 ms, one at a time, and these faults.
+/// Runs a producer that sends one record every 100 ms, one request at a time, under the given faults.
 fn run(producer: &str, faults: &[&str]) -> Outcome {
     let faults: String = faults.iter().map(|fault| format!("[[faults]]\nat = \"1s\"\n{fault}\n")).collect();
     let text = format!(
@@ -35,7 +35,7 @@ fn message(events: &[Event], sent: Step) -> &MessageFacts {
     }
 }
 
-/// The first event after which `is_meant`, and the chain of its causes.
+/// Returns the first event that matches `is_meant`, together with its chain of causes.
 fn why(events: &[Event], is_meant: impl Fn(&ClientFact) -> bool) -> Vec<&Event> {
     let found = events.iter().find(|event| matches!(&event.fact, Fact::Client(fact) if is_meant(fact)));
     let chain = cause::why(events, found.expect("it happened").step);
@@ -147,7 +147,7 @@ fn the_late_answers_of_a_server_end_with_it() {
     assert_eq!(outcome.counts.failed, 0);
 }
 
-/// What the screen offers for an answer harms that one, and no other.
+/// The fault that the terminal UI offers for a response must affect that response and no other.
 #[test]
 fn the_answer_at_the_cursor_can_be_dropped() {
     let (_, text) = stories().find(|(name, _)| *name == "06-lost-ack").expect("it is embedded");

@@ -1,7 +1,7 @@
-//! Situations that were measured on Apache Kafka 4.3.0 (three brokers and a controller on one machine), run here as scenarios.
-//! Each test holds what a client of the real cluster sees, within the spread that was measured there.
+//! Reproduces situations that were measured on Apache Kafka 4.3.0 with three brokers and a controller on one machine. Each test
+//! asserts that a simulated client sees what a real client saw, within the measured range.
 //!
-//! The scenarios stand in `tests/as-kafka`; `tribunal run tests/as-kafka/NAME.toml --all` shows one.
+//! The scenarios are in `tests/as-kafka`. To view one, run `tribunal run tests/as-kafka/NAME.toml --all`.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 mod lived;
@@ -14,7 +14,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
 
-/// Enough seeds that a race which half of them lose cannot hide.
+/// Enough seeds to expose a race that occurs in half of all runs.
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 
 fn seconds(tenths: u64) -> Duration {
@@ -30,13 +30,13 @@ fn each(name: &str, check: impl Fn(&Lived, &str)) {
 #[test]
 fn a_killed_leader_s_clients_go_on_with_the_next_leader() {
     each("killed-leader", |lived, run| {
-        // The session of 9 s has to end; writes went on after 8.8 to 10.0 s.
+        // The 9 s broker session must expire first. On Kafka, writes resumed after 8.8 to 10.0 s.
         assert!(lived.longest_pause > seconds(60) && lived.longest_pause < seconds(100), "{run}: {:?}", lived.longest_pause);
         assert_eq!((lived.failed, lived.unknown), (0, 0), "{run}");
     });
 }
 
-/// An idle controller writes a record each 500 ms, so a quorum whose disks stand still has no leader for long.
+/// An idle controller writes a record every 500 ms, so a quorum with stalled disks soon loses its leader.
 #[test]
 fn controllers_notice_that_their_disks_stand_still_although_nobody_asks_them_anything() {
     each("idle-controllers", |lived, run| {
@@ -83,7 +83,7 @@ fn a_follower_whose_leader_starts_inside_a_batch_replicates_again() {
     });
 }
 
-/// The offset at which a client begins to read, for each topic in turn, also if a later one has the name of an earlier one.
+/// Returns the offset at which a client starts reading each topic. A recreated topic counts as a separate topic.
 fn first_reads(lived: &Lived, client: u16) -> Vec<u64> {
     let mut firsts: Vec<(TopicId, Offset)> = Vec::new();
     for event in lived.events.iter().filter(|event| event.process == ProcessId::Client(client)) {
@@ -99,12 +99,12 @@ fn first_reads(lived: &Lived, client: u16) -> Vec<u64> {
 #[test]
 fn a_topic_that_is_made_again_gets_what_was_sent_meanwhile() {
     each("topic-made-again", |lived, run| {
-        // 2 s without a topic, and the next look at the metadata.
+        // The pause covers 2 s without the topic plus the wait for the next metadata refresh.
         assert!(lived.longest_pause < seconds(35), "{run}: {:?}", lived.longest_pause);
         assert_eq!((lived.failed, lived.unknown), (0, 0), "{run}");
         let [first, again] = first_reads(lived, 3)[..] else { panic!("{run}: two topics are read") };
         assert_eq!((first, again), (0, 0), "{run}: a reader of the consumer protocol begins each topic at its start");
-        // A classic reader commits the offset of the old topic for the new one, and begins where the new one ends when it finds it.
+        // A classic consumer commits the old topic's offset for the new topic, and then starts at the new topic's end.
         let [first, again] = first_reads(lived, 2)[..] else { panic!("{run}: two topics are read") };
         assert!(first == 0 && again <= 24, "{run}: a classic reader begins at {first} and {again}");
     });
@@ -152,7 +152,7 @@ fn a_producer_without_acks_finds_the_new_leader() {
 #[test]
 fn a_follower_that_is_back_within_its_session_replicates_at_once() {
     each("follower-back-within-its-session", |lived, run| {
-        // 3 s until it runs again; Kafka's pause is 3.0 to 5.6 s, its start included.
+        // The broker restarts after 3 s. On Kafka, the pause was 3.0 to 5.6 s including startup.
         assert!(lived.longest_pause < seconds(56), "{run}: {:?}", lived.longest_pause);
     });
 }
@@ -167,7 +167,8 @@ fn a_broker_that_cannot_register_for_a_minute_ends_itself() {
 
 #[test]
 fn a_follower_that_was_refused_and_must_truncate_rests_twice() {
-    // Kafka loses 575 to 918 of 1,000 records, all that were written between the two moves but for the first.
+    // Kafka loses 575 to 918 of the 1,000 records, which is everything written between the two leader changes except the first
+    // records.
     let lived = lived("follower-rests-twice", 6, &[]);
     let cut = lived.events.iter().filter_map(|event| match &event.fact {
         Fact::Log(LogFact::LogTruncated { from, to, .. }) => Some(from.0 - to.0),
@@ -190,13 +191,13 @@ fn members_of_the_consumer_protocol_that_join_together_wait_for_two_heartbeats()
                 complete = complete.or((served.len() == 12).then_some(event.at));
             }
         }
-        // They join at 3 s; Kafka serves the last of them 11 to 12 s later.
+        // The members join at 3 s, and Kafka assigns a partition to the last member 11 to 12 s later.
         let complete = complete.unwrap_or_else(|| panic!("{run}: {} of 12 have a partition", served.len()));
         assert!(complete > Instant::ZERO.plus(seconds(120)) && complete < Instant::ZERO.plus(seconds(155)), "{run}: {complete:?}");
     });
 }
 
-/// How many keyless records in a row went to one partition, in the first runs but one.
+/// Returns the lengths of the second and third streaks of keyless records that went to the same partition.
 fn runs_of_keyless_records(linger: &str) -> Vec<usize> {
     let lived = lived("keyless", 1, &[("producer.p1.linger.ms", linger)]);
     let sends = clients(&lived.events).filter_map(|(_, fact)| match fact {
@@ -205,13 +206,14 @@ fn runs_of_keyless_records(linger: &str) -> Vec<usize> {
     });
     let partitions: Vec<_> = sends.collect();
     let runs: Vec<usize> = partitions.chunk_by(|one, next| one == next).map(<[_]>::len).collect();
-    // The first run begins with an empty producer; in later ones linger may end while a batch is open.
+    // Skip the first streak, which starts with an empty producer. In later streaks, the linger time may expire while a batch is
+    // open.
     runs.get(1..3).unwrap_or_default().to_vec()
 }
 
 #[test]
 fn keyless_records_leave_a_partition_after_a_batch_size() {
-    // The same partition may be drawn again: then a run is twice as long.
+    // The partitioner may pick the same partition again, which doubles the streak's length.
     for (linger, measured) in [("0", 97..=135), ("50", 147..=153), ("1000", 286..=294)] {
         let runs = runs_of_keyless_records(linger);
         let is_as_measured = |run: &usize| measured.contains(run) || measured.contains(&(run / 2));
@@ -246,7 +248,8 @@ fn a_broker_whose_disk_stands_still_stays_registered() {
     });
 }
 
-/// Until then it acknowledges writes with acks=1 that its successor does not have. On a busy machine with Apache Kafka it was 341 ms.
+/// Until it reconnects, the old leader acknowledges acks=1 writes that its successor lacks. This took 341 ms with Apache Kafka on a
+/// busy machine.
 #[test]
 fn a_leader_that_stood_still_leads_until_it_has_another_connection_to_the_controller() {
     let text = "name = \"thawed\"\nduration = \"30s\"\nprofile = \"kafka\"\nedition = 2\n[cluster]\nbrokers = 3\n\

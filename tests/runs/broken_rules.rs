@@ -1,4 +1,5 @@
-//! Each check here finds its rule broken in one scenario, and held in the same scenario under the rule.
+//! Tests that each check fails when the protocol rule that it depends on is disabled, and passes in the same scenario when the rule
+//! is enabled.
 
 use std::path::Path;
 

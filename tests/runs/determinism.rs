@@ -1,5 +1,5 @@
-//! One seed, one run: twice in a row, on every host, in a fork and its file. (Other processes, debug against release: the
-//! binary's own tests and the gate.)
+//! Tests that a seed always produces the same run: when repeated, on every host, and in a fork and its saved file. The binary's
+//! tests and CI compare separate processes and debug against release builds.
 
 use tribunal::event::Event;
 use tribunal::ids::Step;
@@ -11,8 +11,8 @@ fn hash(scenario: &Scenario, host: HostKind, seed: u64) -> u64 {
     Trial::of(scenario).host(host).keep_trace(false).run(seed).hash
 }
 
-/// Each eighth story. `.ci/run` compares all of them, on more seeds and in a release build, with their hashes in `hashes.tsv` and on
-/// every host.
+/// Returns every eighth scenario. `.ci/run` checks all scenarios with more seeds in a release build, both against `hashes.tsv` and
+/// across hosts.
 fn scenarios() -> impl Iterator<Item = Scenario> {
     let each = stories().step_by(8);
     each.map(|(name, text)| Scenario::read(text, name).expect("embedded scenarios are well formed"))
@@ -39,7 +39,7 @@ fn every_host_gives_the_same_run() {
     }
 }
 
-/// A hash of what a run tells, without its first event, which holds the text of the scenario.
+/// A hash of a run's events, excluding the first event, which contains the scenario's text.
 #[derive(Default)]
 struct Story(xxhash_rust::xxh64::Xxh64, Vec<u8>);
 
@@ -59,8 +59,8 @@ fn story(scenario: &Scenario, options: &RunOptions) -> u64 {
     story.0.digest()
 }
 
-/// A fork of the storm after the turn of step `at`, in which b2 crashes; and the scenario that, run from the start, is the
-/// same run.
+/// Forks `storm` after step `at` and crashes b2 in the fork. Returns the fork's hash and a scenario that reproduces the same run
+/// from the start.
 fn fork(storm: &Scenario, at: Step) -> (u64, Scenario) {
     let mut story = Story::default();
     let mut session = Session::new(storm, &RunOptions::of(7));

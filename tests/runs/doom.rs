@@ -1,10 +1,10 @@
-//! When a failure was inevitable.
+//! Tests the search for the point at which a failure became inevitable.
 
 use tribunal::trial::doom::doom;
 use tribunal::{Scenario, Status, run};
 
 const FUTURES: u64 = 8;
-/// Brokers crash at random, and the producer does not wait for followers.
+/// A scenario in which brokers crash at random and the producer does not wait for followers.
 const LUCK: &str = r#"
 name = "luck"
 duration = "4s"
@@ -38,7 +38,7 @@ fn a_loss_by_luck_is_open_at_first_and_decided_before_its_end() {
     let seed = (0..100).find(loses).expect("some seed loses a record");
     let way = doom(&scenario, seed, "any-ack-durable", FUTURES).expect("this one does");
     let failing: Vec<u64> = way.moments.iter().map(|moment| moment.failing).collect();
-    // All futures of the failure have it in their past.
+    // Every continuation from the failure itself includes the failure.
     assert_eq!(failing.last(), Some(&FUTURES), "{failing:?}");
     assert!(failing.first() < Some(&(FUTURES - 1)), "{failing:?}");
     let (open, decided) = way.decided.expect("it was open");

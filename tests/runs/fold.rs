@@ -1,4 +1,4 @@
-//! What a reader sees of a run first: few enough lines, with nothing that matters missing.
+//! Tests that a run's initial summary is short but omits no important events.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -41,7 +41,7 @@ impl Run {
         self.parts.iter().filter_map(|part| if let Part::Folded(folded) = part { Some(folded) } else { None }).collect()
     }
 
-    /// Faults, recoveries, elections, changes of the ISR, truncations and failures that a reader came for.
+    /// Returns whether an event is important: a fault, recovery, election, ISR change, truncation or failure.
     fn matters(&self, event: &Event) -> bool {
         let is_data = |topic| !is_internal(&self.names.topic(topic));
         match &event.fact {
@@ -112,7 +112,7 @@ fn a_run_can_be_told_in_parts_that_know_nothing_of_what_comes() {
     for until in [Step(700), Step(760), Step(900), last] {
         let violations: Vec<Step> = run.violations.iter().copied().filter(|step| *step <= until).collect();
         let parts = fold::fold_between(&run.events, &run.names, &violations, 12, told, until);
-        // Faults, elections and recoveries are not folded for a few lines more.
+        // Faults, elections and recoveries are never collapsed just to save a few lines.
         assert!(parts.len() <= 20, "{parts:?}");
         for part in parts {
             let (first, last, count) = match part {

@@ -1,4 +1,4 @@
-//! The questions of guided stories: each can be computed in every run of its scenario, and its answer is not always the same.
+//! Tests that every question in a lesson can be answered in every run of its scenario, and that the answer varies between runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,10 +6,11 @@ use tribunal::choice::Luck;
 use tribunal::guide::Guide;
 use tribunal::scenario::{LESSONS, Scenario, stories};
 
-/// Seeds besides that of the scenario.
+/// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
 
-/// The runs in which the answers are compared: other seeds, the scenario's rules, and the settings that its guide proposes.
+/// Returns the runs whose answers are compared, covering other seeds, the scenario's variants, and the settings that its guide
+/// suggests.
 fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
     let rules = scenario.rules.iter().map(|rule| &rule.set);
     let proposed = scenario.guide.iter().filter_map(|moment| Some(&moment.question.as_ref()?.settings_to_try));
@@ -19,7 +20,7 @@ fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
         let changed = scenario.with_settings(settings).unwrap_or_else(|mistake| panic!("{mistake}"));
         (changed, scenario.seed)
     });
-    // Without luck a seed decides about generated keys only.
+    // Without randomness, the seed only affects the generated keys.
     let seeds = SEEDS.into_iter().take(if scenario.luck == Luck::None { 1 } else { SEEDS.len() });
     let seeds = [scenario.seed].into_iter().chain(seeds);
     seeds.map(|seed| (scenario.clone(), seed)).chain(changed).collect()
@@ -30,7 +31,7 @@ fn guide(scenario: &Scenario, seed: u64) -> Guide {
     Guide::of(scenario, outcome.events(), &outcome.checks)
 }
 
-/// What is wrong with the questions of a scenario.
+/// Returns the problems with a scenario's questions.
 fn mistakes(scenario: &Scenario) -> Vec<String> {
     let asked = scenario.guide.iter().filter(|moment| moment.question.is_some()).count();
     let mut answers: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -93,7 +94,8 @@ fn every_lesson_asks_at_least_two_questions() {
     }
 }
 
-/// A leader crashes at 3 s and is back at 5 s. A group processes three records, one of them twice.
+/// A scenario in which the leader crashes at 3 s and returns at 5 s, while a group processes three records and reprocesses one of
+/// them.
 const MEASURED: &str = r#"
 name = "measured"
 duration = "8s"

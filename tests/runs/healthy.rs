@@ -1,5 +1,5 @@
-//! Without a fault nothing goes wrong for a client, and after a lost log directory transactions go on. Of these situations, the abort
-//! right after a commit was repeated on Apache Kafka 4.3.0: it succeeded 150 times of 150.
+//! Tests that clients see no errors in fault-free runs, and that transactions continue after a log directory is lost. The abort
+//! immediately after a commit was also tested on Apache Kafka 4.3.0, where it succeeded in 150 of 150 attempts.
 
 use std::collections::BTreeSet;
 use tribunal::check::Status;
@@ -25,14 +25,14 @@ fn assert_healthy(scenario: &Scenario, seed: u64) {
     assert!(sent > 0);
 }
 
-/// The first batch for a partition is refused while the transaction before is still being ended. The next ones are in flight, and must not
-/// take its place.
+/// A partition's first batch is rejected while the previous transaction is still completing. The later batches are already in
+/// flight and must not overtake it.
 #[test]
 fn a_transaction_that_follows_at_once_is_written_in_order() {
     (1..=4).for_each(|seed| assert_healthy(&scenario("transactions-at-once"), seed));
 }
 
-/// The producer has the identity that it gets by the very change that is being written: it is not fenced, and asks again.
+/// The producer already uses the epoch from the state change that is still being written, so it must retry instead of being fenced.
 #[test]
 fn an_abort_right_after_a_commit_succeeds() {
     let scenario = scenario("abort-at-once");
@@ -42,7 +42,8 @@ fn an_abort_right_after_a_commit_succeeds() {
     }
 }
 
-/// Retention passes the first records of an open transaction. A reader with `read_committed` starts at the log start, and waits there.
+/// Retention deletes the first records of an open transaction. A `read_committed` consumer starts at the log start offset and waits
+/// there.
 #[test]
 fn the_last_stable_offset_is_never_below_the_log_start() {
     let outcome = tribunal::run(&scenario("retention-passes-transaction"), 1);
@@ -52,8 +53,8 @@ fn the_last_stable_offset_is_never_below_the_log_start() {
     assert_eq!((read, lookups), (1, 1), "it reads the records of the transaction when that is committed");
 }
 
-/// A broker has lost a log directory, and a partition of `__transaction_state` has too few replicas for a while. A change that cannot be
-/// written is taken back.
+/// A broker loses a log directory, so a `__transaction_state` partition temporarily has too few replicas. A state change that
+/// cannot be written is rolled back.
 #[test]
 fn a_transactional_id_goes_on_after_a_lost_log_directory() {
     for seed in 1..=3 {
@@ -69,7 +70,7 @@ fn a_transactional_id_goes_on_after_a_lost_log_directory() {
     }
 }
 
-/// As on Kafka, the cleaner keeps a marker until the records of its transaction are gone, and `delete.retention.ms` longer.
+/// As in Kafka, the cleaner keeps a marker until its transaction's records are gone, plus `delete.retention.ms`.
 #[test]
 fn markers_go_after_their_transactions() {
     for seed in 1..=3 {
@@ -91,7 +92,7 @@ fn markers_go_after_their_transactions() {
     }
 }
 
-/// Without `kafka-storage.sh format` a server does not start on a new disk.
+/// A server does not start on a new disk until `kafka-storage.sh format` has been run.
 #[test]
 fn a_disk_that_nobody_formatted_is_refused() {
     let outcome = tribunal::run(&scenario("disk-not-formatted"), 1);

@@ -1,4 +1,4 @@
-//! Rules for the structure of the source: which module may import which, and where threads, clocks and files may be used.
+//! Enforces the structure of the source code: which modules may import each other, and where threads, clocks and files may be used.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -6,18 +6,19 @@ use std::path::{Path, PathBuf};
 
 const SOURCE: &str = "../src";
 
-/// The folders of `src` that are crates of their own.
+/// The directories in `src` that are separate crates.
 const CRATES: &[&str] = &["model", "kafka", "checks"];
 
-/// A crate that knows none of the others, so its modules have no layers.
+/// The wire crate depends on no other workspace crate, so its modules are not layered.
 const WIRE: &str = "../src/wire";
 
-/// A table that a program writes.
+/// The path of the generated message definitions.
 const GENERATED: &str = "../src/wire/messages.rs";
 
-/// The layer of each module. A module may import only from lower layers. Between crates Cargo holds this; here it is held within them.
+/// The layer of each module. A module may import only from lower layers. Cargo enforces this rule between crates, and this test
+/// enforces it within each crate.
 const LAYERS: &[(&str, u32)] = &[
-    // Old paths, which `sim` still offers. Nothing else names them, and what they lead to is not held here.
+    // Legacy paths that `sim` still exports. No other module uses them, and their targets are not checked.
     ("compat", 0),
     ("ids", 0),
     ("sorted", 0),
@@ -43,7 +44,7 @@ const LAYERS: &[(&str, u32)] = &[
     ("history", 42),
     ("handler", 45),
     ("controller", 50),
-    // The transaction coordinator sends markers to the leaders that the controller's metadata names.
+    // The transaction coordinator uses the controller's metadata to find the leaders that it sends markers to.
     ("coordinator", 55),
     ("broker", 60),
     ("node", 70),
@@ -56,13 +57,14 @@ const LAYERS: &[(&str, u32)] = &[
     ("testing", 120),
 ];
 
-/// Modules that may import each other: configurations, records and messages use types of `event`, and events contain them.
+/// The modules that may import each other. Configurations, records and messages use types from `event`, and events contain them in
+/// turn.
 const EXCEPTIONS: &[(&str, &str)] = &[("config", "event"), ("record", "event"), ("protocol", "event")];
 
-/// Deprecated re-exports of modules that are now in higher layers.
+/// The file with deprecated re-exports of modules that have moved to higher layers.
 const MOVED: &str = "../src/compat.rs";
 
-/// The only files that may name madsim, threads or the wall clock.
+/// The only files that may use madsim, threads or the wall clock.
 const HOSTS: &[&str] = &["src/sim/host", "src/trial/explore", "src/service"];
 
 #[test]
@@ -98,7 +100,7 @@ fn the_world_knows_no_file_format() {
     assert!(uses.is_empty(), "the world takes a scenario as a value:\n{}", uses.join("\n"));
 }
 
-/// The lines below `root` that contain one of the words. Paths that contain a part of `except` are skipped.
+/// Returns the lines under `root` that contain any of `words`, skipping paths that contain an entry of `except`.
 fn uses_of(words: &[&str], root: &str, except: &[&str]) -> Vec<String> {
     let mut uses = Vec::new();
     for file in rust_files(root) {
@@ -165,7 +167,7 @@ fn top_module(file: &Path) -> String {
     module.trim_end_matches(".rs").to_owned()
 }
 
-/// The lines with their numbers, without comments and without the tests at the end of the file.
+/// Returns a file's numbered lines, excluding comments and the trailing test module.
 fn code_lines(file: &Path) -> Vec<(usize, String)> {
     let text = fs::read_to_string(file).expect("the file can be read");
     let text = text.split("\nmod tests {").next().unwrap_or_default();
@@ -173,7 +175,7 @@ fn code_lines(file: &Path) -> Vec<(usize, String)> {
     code.filter(|(_, line)| !line.trim_start().starts_with("//")).collect()
 }
 
-/// Every module `x` in `crate::x` and in `use crate::{x…, y…}`.
+/// Returns every module `x` that appears in `crate::x` or in `use crate::{x…, y…}`.
 fn modules_named_in(file: &Path) -> BTreeSet<String> {
     let code: String = code_lines(file).into_iter().map(|(_, line)| line + "\n").collect();
     let name = |text: &str| text.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect::<String>();

@@ -1,5 +1,5 @@
-//! Everybody comes at once: two hundred members of one group, four hundred partitions. In both protocols the group comes to rest, with
-//! two partitions for each.
+//! Tests 200 members joining a group with 400 partitions at the same time. Under both protocols, the group must stabilize with two
+//! partitions per member.
 
 use tribunal::event::{Fact, GroupFact, GroupState};
 use tribunal::scenario::Scenario;
@@ -8,7 +8,7 @@ use tribunal::trial::Trial;
 const MEMBERS: usize = 200;
 const PARTITIONS: usize = 400;
 
-/// The group's last plan, after which it was stable, if it ever was; and how many it made on the way.
+/// Returns the partition count per member in the group's final stable assignment, and the total number of assignments computed.
 fn storm(config: &str) -> (Vec<usize>, usize) {
     let text = format!(
         "name = \"join-storm\"\nduration = \"12s\"\nprofile = \"fast\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\

@@ -1,11 +1,11 @@
-//! Faults of Apache Kafka itself: a run that comes upon one says so, and does not fail by it.
+//! Tests that a run that hits a known Apache Kafka bug reports the bug and does not fail because of it.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::check::{KafkaFault, Status};
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::trial::Trial;
 
-/// The story without what it expects, as if it were somebody's own scenario.
+/// Returns an embedded scenario without its expectations, as if a user had written it.
 fn unexpecting(story: &str) -> Scenario {
     let (name, text) = embedded(story).unwrap_or_else(|| panic!("{story} is built in"));
     let lines = text.lines().filter(|line| !line.starts_with("expect"));

@@ -1,4 +1,4 @@
-//! One record followed through a run, from the application that sends it to its end.
+//! Tests tracing one record's history through a run, from the application's send to the record's final state.
 
 use tribunal::trace::life::{at_offset, life, with_key};
 use tribunal::trace::{Names, Trace};
@@ -111,7 +111,7 @@ send = [{ at = "2.1s", key = "a" }, { at = "2.2s", key = "b" }, { at = "3.1s", k
 
 #[test]
 fn a_record_has_the_send_of_its_own_life() {
-    // A producer that starts again counts its sends from one.
+    // A restarted producer numbers its sends from 1 again.
     let scenario = Scenario::builder("twice")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3))

@@ -1,6 +1,6 @@
-//! Whole runs of scenarios: what users write, what they see, and what they were promised.
+//! End-to-end tests of scenario runs, covering the scenario format, the output and the guarantees.
 //!
-//! One program, because cargo links each on its own and runs them one after another.
+//! All of these tests share one binary, because cargo links each test binary separately and runs them sequentially.
 
 mod account;
 mod answer_faults;

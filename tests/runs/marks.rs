@@ -1,4 +1,4 @@
-//! Rare situations by name, and runs that leave some faults out to come into more of them.
+//! Tests named coverage points, and runs that omit some faults in order to reach more of those points.
 
 use std::collections::BTreeSet;
 
@@ -76,7 +76,7 @@ fn each_seed_of_a_swarm_leaves_out_something_else_and_the_same_again() {
     assert!(all.iter().all(|left| left.kinds.len() < 4), "some kind is left");
     assert!(all.iter().any(|left| left.kinds.is_empty()), "some run has all");
     assert!(all.iter().any(|left| left.clients == ["c2"]) && all.iter().all(|left| !left.clients.contains(&"p1".to_owned())));
-    // A client that is left out does nothing, and the others keep their numbers.
+    // An omitted client does nothing, and the other clients keep their IDs.
     let seed = (0..100).find(|seed| scenario.left_out(*seed).clients == ["p2"]).expect("some run is without p2");
     let outcome = tribunal::run(&scenario, seed);
     let has = |number| outcome.events().iter().any(|event| event.process == ProcessId::Client(number));

@@ -1,4 +1,4 @@
-//! Kafka's metrics over a run: what the dashboards would have shown when a broker crashes and returns.
+//! Tests the Kafka metrics that a dashboard would show while a broker crashes and returns.
 
 use tribunal::trace::Names;
 use tribunal::trace::metrics::{Sample, Value, sample, sample_with, to_csv};
@@ -18,7 +18,7 @@ fn run() -> Vec<tribunal::Event> {
     tribunal::run(&scenario, 7).events().to_vec()
 }
 
-/// The sum over all processes of a metric's samples at a second.
+/// Returns a metric's sum over all processes at the given second.
 fn at(samples: &[Sample], second: u64, metric: &str) -> u64 {
     let of = samples.iter().filter(|sample| sample.at == Instant(second * 1_000_000) && sample.metric.ends_with(metric));
     of.map(|sample| if let Value::Count(count) = sample.value { count } else { 0 }).sum()
@@ -28,12 +28,12 @@ fn at(samples: &[Sample], second: u64, metric: &str) -> u64 {
 fn a_crashed_follower_shows_on_the_dashboards() {
     let events = run();
     let samples = sample(&events, Duration::from_secs(1));
-    // With the four partitions of the offsets topic.
+    // The count includes the four partitions of the offsets topic.
     let under_replicated = |second| at(&samples, second, "name=UnderReplicatedPartitions");
     assert_eq!((under_replicated(3), under_replicated(7), under_replicated(11)), (0, 5, 0));
     let under_min_isr = |second| at(&samples, second, "name=UnderMinIsrPartitionCount");
     assert_eq!((under_min_isr(3), under_min_isr(7), under_min_isr(11)), (0, 1, 0));
-    // The controller fences the crashed broker before its leaders find it late: no leader has asked for a smaller ISR.
+    // The controller fences the crashed broker before any leader notices the lag, so no leader requests an ISR shrink.
     assert_eq!((at(&samples, 11, "name=IsrShrinksPerSec"), at(&samples, 11, "name=IsrExpandsPerSec")), (0, 5));
     assert_eq!((at(&samples, 3, "name=ActiveBrokerCount"), at(&samples, 7, "name=FencedBrokerCount")), (3, 1));
     assert_eq!(at(&samples, 7, "name=OfflinePartitionsCount"), 0);
@@ -58,7 +58,7 @@ fn the_file_has_a_row_for_each_sample() {
     );
 }
 
-/// A transaction stays open from 3 s on: what is behind it does not count for a reader that waits for its end.
+/// A transaction stays open from 3 s onward. Records after its start do not count toward a `read_committed` consumer's lag.
 #[test]
 fn the_lag_of_a_committed_reader_ends_at_the_last_stable_offset() {
     let text = r#"

@@ -1,4 +1,4 @@
-//! Every exhibit of the museum behaves: it shows what it says as written, and its rules hold.
+//! Tests that every museum exhibit produces its documented result and that its variants behave as expected.
 
 use tribunal::choice::Luck;
 use tribunal::event::{ClientFact, Event, Fact};
@@ -20,13 +20,13 @@ fn violated(outcome: &Outcome) -> Vec<String> {
     violated.map(|check| format!("{}: {}", check.name, check.detail)).collect()
 }
 
-/// `.ci/run` does the same with 50 seeds and any latencies: a rule that holds only for the latencies that the story needs is no rule.
+/// `.ci/run` repeats this test with 50 seeds and random latencies, because a fix must work for more than the exhibit's own timing.
 #[test]
 fn every_exhibit_shows_what_it_says_and_its_rules_hold_on_its_own_seed() {
     for (name, scenario) in exhibits() {
         let outcome = hold(&scenario, scenario.seed);
         assert_eq!(outcome.met, Some(true), "{name} as written: {:#?}", violated(&outcome));
-        // An exhibit whose fault does nothing shows something else than it tells.
+        // If a fault has no effect, the exhibit does not demonstrate what it describes.
         let idle = outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_nothing());
         let idle: Vec<_> = idle.map(|fault| &fault.text).collect();
         assert!(idle.is_empty(), "{name}: {idle:?}");
@@ -42,7 +42,7 @@ fn p4() -> Scenario {
     exhibits().into_iter().find_map(|(name, scenario)| (name == "p4-slow-broker").then_some(scenario)).expect("p4 is an exhibit")
 }
 
-/// The count of p4 does not say which partition got the most records.
+/// The expected count in exhibit p4 does not identify which partition received the most records.
 #[test]
 fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
     let scenario = p4();
@@ -55,7 +55,7 @@ fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
     assert_eq!(u64::try_from(sends), Ok(outcome.counts.busiest_partition_sends));
 }
 
-/// With four times the load, batches for the slow broker queue. The partitioner before KIP-794 does not look at the queues.
+/// At four times the load, batches queue up for the slow broker. Before KIP-794, the partitioner ignored queue lengths.
 #[test]
 fn a_long_queue_does_not_keep_records_from_the_slow_broker_of_p4() {
     let more = p4().with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())]).expect("a load has a rate");
@@ -63,7 +63,7 @@ fn a_long_queue_does_not_keep_records_from_the_slow_broker_of_p4() {
     assert!(counts.busiest_partition_sends * 10 > counts.sends * 8, "{} of {}", counts.busiest_partition_sends, counts.sends);
 }
 
-/// A hanging transaction ends with the next one of its producer, whatever its application had decided.
+/// A hanging transaction ends together with the producer's next transaction, regardless of the application's original decision.
 #[test]
 fn the_next_transaction_commits_the_late_order_of_t1() {
     let (_, text) = MUSEUM.iter().find(|(name, _)| *name == "t1-hanging-transaction").expect("t1 is an exhibit");
@@ -80,7 +80,7 @@ fn the_next_transaction_commits_the_late_order_of_t1() {
     assert!(wrong.iter().any(|wrong| wrong.contains(is_committed)), "{wrong:#?}");
 }
 
-/// What its kind promises to a visitor: a rule and a config fail as written and hold under at least one rule.
+/// An exhibit about a protocol rule or a configuration must fail as written and pass with at least one of its variants.
 #[test]
 fn every_exhibit_is_what_its_kind_says_and_can_be_understood() {
     for (name, scenario) in exhibits() {

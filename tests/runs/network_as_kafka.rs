@@ -1,7 +1,7 @@
-//! Faults of the network as they were measured on Apache Kafka 4.3.0: three machines with Linux 6.18, producers with acks=all, a leader
-//! on each machine. Each test holds for how long no write was acknowledged there in some partition.
+//! Reproduces network faults that were measured on Apache Kafka 4.3.0, using three Linux 6.18 machines, acks=all producers, and one
+//! leader per machine. Each test compares the longest time for which some partition acknowledged no writes.
 //!
-//! The cluster and its clients stand in `tests/as-kafka/network.toml`; a test adds its fault.
+//! The cluster and its clients are defined in `tests/as-kafka/network.toml`, and each test adds its own fault.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
 
-/// Between two checks of the ISRs, which come every 15 s.
+/// The fault time, which falls between two of the ISR checks that run every 15 s.
 const STRIKES: &str = "38s";
 
 fn run(text: &str, seed: u64) -> Vec<Event> {
@@ -22,12 +22,13 @@ fn run(text: &str, seed: u64) -> Vec<Event> {
     outcome.trace.expect("it was kept").events
 }
 
-/// Runs the scenario with these faults, the longest of so many seconds, in which `K` stands for the machine of the active controller,
-/// `A` and `B` for the others. `is_combined`: the brokers are the controllers as well, so that a cut strikes both.
+/// Runs the scenario with the given faults, the longest of which lasts `seconds`. In a fault, `K` stands for the active
+/// controller's machine, and `A` and `B` for the other machines. If `is_combined` is true, each broker is also a controller, so a
+/// network partition affects both roles.
 fn with_faults(faults: &[&str], seconds: u64, is_combined: bool, seed: u64) -> Vec<Event> {
     let path = format!("{}/as-kafka/network.toml", env!("CARGO_MANIFEST_DIR"));
     let combined = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
-    // The same seed gives the same run until the fault strikes.
+    // With the same seed, both runs are identical until the fault fires.
     let calm: Vec<&str> = combined.lines().filter(|line| !line.starts_with("load")).collect();
     let calm = run(&calm.join("\n").replace("\"150s\"", "\"6s\""), seed);
     let elected = calm.iter().rev().find(|event| matches!(event.fact, Fact::Raft(RaftFact::QuorumLeaderElected { .. })));
@@ -40,13 +41,13 @@ fn with_faults(faults: &[&str], seconds: u64, is_combined: bool, seed: u64) -> V
     };
     let faults: String = faults.iter().map(|fault| format!("\n[[faults]]\nat = \"{STRIKES}\"\n{}\n", named(fault))).collect();
     let text = if is_combined { combined } else { combined.replace("combined = true\n", "") };
-    // A cut stops writes for up to twice its length, but for half a minute if it is longer than that.
+    // A network partition stops writes for up to twice its duration, but for at most 30 s after it heals.
     let end = 38 + seconds + seconds.min(30) + 10;
     let text = text.replace("\"150s\"", &format!("\"{end}s\"")).replace("\"140s\"", &format!("\"{}s\"", end - 1));
     run(&format!("{text}{faults}"), seed)
 }
 
-/// The longest time without an acknowledged write, by partition.
+/// Returns each partition's longest period without an acknowledged write.
 fn stops(events: &[Event]) -> Vec<Duration> {
     let mut partitions: BTreeMap<TopicPartition, (Instant, Duration)> = BTreeMap::new();
     for event in events {
@@ -58,7 +59,8 @@ fn stops(events: &[Event]) -> Vec<Duration> {
     partitions.into_values().map(|(_, longest)| longest).collect()
 }
 
-/// Holds the longest stop to what was measured, in tenths of a second: within a second, or 15 % above 10 s.
+/// Asserts that the longest stall matches the measured range, given in tenths of a second. The tolerance is one second, or 15% for
+/// stalls longer than 10 s.
 #[track_caller]
 fn expect_stop(faults: &[&str], seconds: u64, measured: RangeInclusive<u64>) {
     expect_stop_of(faults, seconds, false, measured);
@@ -154,7 +156,7 @@ fn a_dark_machine_costs_a_session_where_it_followed_and_a_request_time_out_where
     assert!((6_000..=10_800).contains(&least), "{least} ms where it followed");
 }
 
-/// After `socket.connection.setup.timeout.ms`; another client asks another broker first.
+/// The client times out after `socket.connection.setup.timeout.ms`. Another client tries a different broker first.
 #[test]
 fn a_client_gives_up_connecting_to_a_silent_machine_after_ten_seconds() {
     let path = format!("{}/as-kafka/silent-machine.toml", env!("CARGO_MANIFEST_DIR"));
@@ -172,7 +174,7 @@ fn a_client_gives_up_connecting_to_a_silent_machine_after_ten_seconds() {
     assert!(waited.iter().all(|waited| (Duration::from_secs(8)..=Duration::from_secs(12)).contains(waited)), "{waited:?}");
 }
 
-/// How many writes were acknowledged between 38 s and 44 s, in the partitions that wait for the two others least.
+/// Counts the writes acknowledged between 38 s and 44 s in the partitions that depend least on the other two machines.
 fn written_meanwhile(faults: &[&str]) -> usize {
     let events = with_faults(faults, 6, false, 1);
     let during = Instant(39_000_000)..Instant(43_900_000);

@@ -1,5 +1,5 @@
-//! What an older release of Kafka does otherwise: the same cluster under `[cluster] kafka = "…"`, once with the last release that
-//! had the old rule and once with the first that had the new one.
+//! Tests how older Kafka releases differ. Each test runs the same cluster twice with `[cluster] kafka = "…"`, using the last
+//! release with the old behavior and the first release with the new behavior.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::error::ErrorCode;
@@ -11,7 +11,7 @@ use tribunal::trial::Trial;
 const WRITER: &str = "[[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { acks = \"all\" }\n\
                       load = { from = \"3s\", until = \"28s\", rate = 20, keys = 4 }\n";
 
-/// Runs half a minute of three brokers of a release, with what a test adds to them.
+/// Runs three brokers of the given release for 30 s, with the test's own additions.
 fn run(kafka: &str, parts: &str) -> Vec<Event> {
     let text = format!(
         "name = \"older\"\nstory = \"An older release.\"\nduration = \"30s\"\n\n[cluster]\nbrokers = 3\nkafka = \"{kafka}\"\n\n{parts}"
@@ -25,7 +25,7 @@ fn count(events: &[Event], is_meant: impl Fn(&Fact) -> bool) -> usize {
     events.iter().filter(|event| is_meant(&event.fact)).count()
 }
 
-/// Whether anything of this kind happened in each of two releases.
+/// Returns, for each of two releases, whether a matching event occurred.
 fn in_both(older: &str, newer: &str, parts: &str, is_meant: impl Fn(&Fact) -> bool) -> (bool, bool) {
     let happened = |kafka| count(&run(kafka, parts), &is_meant) > 0;
     (happened(older), happened(newer))
@@ -33,7 +33,7 @@ fn in_both(older: &str, newer: &str, parts: &str, is_meant: impl Fn(&Fact) -> bo
 
 #[test]
 fn kraft_ignores_unclean_elections_before_3_9() {
-    // b2 falls behind; then the only leader in sync dies for good.
+    // Broker b2 falls behind, and then the leader, which is the only in-sync replica, crashes permanently.
     let parts = format!(
         "[[topics]]\nname = \"orders\"\nassignment = [[1, 2]]\nconfig = {{ \"unclean.leader.election.enable\" = true }}\n\n{WRITER}\n\
          [[faults]]\nat = \"5s\"\ncrash = \"b2\"\nrestart-after = \"8s\"\n\n[[faults]]\nat = \"12s\"\ncrash = \"b1\"\n"
@@ -58,7 +58,7 @@ fn leaders_go_back_to_preferred_replicas_by_themselves_since_3_2() {
 
 #[test]
 fn a_smaller_isr_is_a_new_leader_epoch_before_3_6() {
-    // b3 is alive, but its leader does not hear from it.
+    // Broker b3 is running but cannot reach its leader.
     let parts = format!(
         "[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\n{WRITER}\n\
          [[faults]]\nat = \"5s\"\ncut = [\"b3\", \"b1\"]\nheal-after = \"15s\"\n"
@@ -105,14 +105,14 @@ fn keyless_records_leave_a_partition_with_each_batch_before_3_3() {
         let sends: Vec<_> = sends.collect();
         sends.chunk_by(|one, next| one == next).count()
     };
-    // Five records a batch of 50 ms; a batch of 16,384 bytes takes more than a hundred.
+    // A 50 ms batch holds five records, whereas a 16,384-byte batch holds more than 100.
     let (per_batch, per_bytes) = (changes("3.2"), changes("3.3"));
     assert!(per_batch > 200 && per_bytes < 30, "{per_batch} and {per_bytes} changes of the partition in 2,500 records");
 }
 
 #[test]
 fn a_reassignment_ends_without_the_replicas_that_stay_before_3_8() {
-    // b2 stays, but it is down: only the newer releases wait for it.
+    // Broker b2 remains a replica but is down. Only the newer releases wait for it.
     let parts = "[[topics]]\nname = \"orders\"\nassignment = [[1, 2, 3]]\n\n[[faults]]\nat = \"3s\"\ncrash = \"b2\"\n\n\
                  [[admin]]\nat = \"20s\"\ndo = \"reassign orders-0 to 1,2\"\n";
     let is_over = |fact: &Fact| match fact {

@@ -1,9 +1,10 @@
-//! A producer that adds its partitions to a transaction by itself, as before transaction.version 2, while its application goes on.
+//! Tests a producer that adds partitions to its transaction explicitly, as before transaction.version 2, while the application
+//! keeps sending.
 
 use tribunal::event::{Event, Fact, ReplicaFact, TransactionFact, TransactionState};
 use tribunal::scenario::Scenario;
 
-/// The answers of the coordinator take 100 ms from 2.9 s on. The first record comes at 3.1 s.
+/// Runs a scenario in which the coordinator's responses take 100 ms from 2.9 s onward. The first record is sent at 3.1 s.
 fn run(end: &str, second: &str) -> Vec<Event> {
     let text = format!(
         r#"name = "adding"

@@ -1,4 +1,4 @@
-//! Checks that a program brings along.
+//! Tests custom checks that a program supplies.
 
 use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, ReplicaFact, RunState, Scenario, Status, Trial};
 
@@ -11,11 +11,11 @@ fn scenario() -> Scenario {
         .expect("a good scenario")
 }
 
-/// Holds a leader's advance of the high watermark against the state from before and after it.
+/// A check that compares each high watermark advance with the state before and after it.
 #[derive(Default)]
 struct Watermarks {
     cases: u64,
-    /// An offset that is forbidden.
+    /// An offset that the high watermark must not reach.
     limit: Option<u64>,
 }
 
@@ -27,7 +27,7 @@ impl OwnCheck for Watermarks {
     fn before(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String> {
         let Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, new, .. }) = &event.fact else { return Ok(()) };
         if state.partitions().all(|known| known != *partition) {
-            return Ok(()); // the metadata log
+            return Ok(()); // skip the metadata log
         }
         let end = state.committed_end(*partition);
         if end < *new { Ok(()) } else { Err(format!("{new} was committed before: {end}")) }
@@ -70,7 +70,7 @@ fn an_own_check_runs_over_many_seeds_and_one_that_tested_nothing_fails() {
     let batch = Trial::of(&scenario()).with_check(limited).run_seeds(0..6);
     assert_eq!((batch.failed, batch.distinct().len()), (6, 1));
 
-    /// Nobody reads in this scenario.
+    /// A check that counts reads, which never happen in this scenario.
     #[derive(Default)]
     struct Reads(u64);
 

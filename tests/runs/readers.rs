@@ -1,13 +1,14 @@
-//! A rule that is broken for one way to read is found by the storm of readers, whichever way that is.
+//! Tests that the `readers` chaos scenario detects a disabled protocol rule for every style of consumer.
 //!
-//! Each run of that test has the readers of one way only, so that it is they who find it.
+//! Each run includes only one style of consumer, which proves that those consumers are the ones that expose the problem.
 
 use tribunal::check::Status;
 use tribunal::scenario::{Scenario, embedded};
 use tribunal::time::Duration;
 use tribunal::trial::Trial;
 
-/// (what only the readers of this way have in the storm's file; the rule as it was before; the check that finds it)
+/// Each entry holds text that identifies one consumer style in the scenario file, the old protocol rule, and the check that must
+/// fail.
 const BROKEN: &[(&str, (&str, &str), &str)] = &[
     ("cooperative-sticky", ("commit-fencing", "off"), "no-stale-commit"),
     ("commit = \"each\"", ("commit-fencing", "off"), "no-stale-commit"),
@@ -16,7 +17,7 @@ const BROKEN: &[(&str, (&str, &str), &str)] = &[
     ("group = \"latest-848\"", ("commit-fencing", "off"), "no-stale-commit"),
 ];
 
-/// So many seeds are tried at most.
+/// The maximum number of seeds to try.
 const SEEDS: u64 = 500;
 
 #[test]
@@ -37,7 +38,7 @@ fn a_rule_broken_for_any_way_to_read_is_found() {
     }
 }
 
-/// The commit of a member that has left since fails at once, and the member polls on.
+/// If a member has left the group, its commit fails immediately and the member keeps polling.
 #[test]
 fn a_member_whose_commit_cannot_be_sent_reads_on() {
     let text = r#"

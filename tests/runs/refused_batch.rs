@@ -1,19 +1,19 @@
-//! A batch of a transaction that a broker refuses for good, while a later one is on its way.
+//! Tests a transactional batch that the broker rejects permanently while a later batch is in flight.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall};
 use tribunal::scenario::Scenario;
 use tribunal::trial::Trial;
 
-/// The first record is too large for its topic. The second one was sent before the producer knows it.
+/// A scenario whose first record is too large for its topic. The second record is sent before the producer sees the error.
 const TOO_LARGE: &str = "name = \"refused-batch\"\nstory = \"A record is too large.\"\nedition = 2\nprofile = \"kafka\"\n\
      luck = \"none\"\nduration = \"90s\"\ncluster = { brokers = 3 }\n\
      [[topics]]\nname = \"orders\"\nreplication-factor = 3\nconfig = { \"max.message.bytes\" = 200 }\n\
      [[producers]]\nid = \"p1\"\ntopic = \"orders\"\nconfig = { \"transactional.id\" = \"shop\", \"linger.ms\" = 0 }\n\
      do = [{ at = \"5s\", call = \"init\" }, { at = \"8s\", call = \"begin\" }, { at = \"12s\", call = \"abort\" }]\n";
 
-/// The later batch takes over the sequence of the refused one. With its own it would be refused until `delivery.timeout.ms`, and the
-/// abort would wait for it.
+/// The later batch takes over the rejected batch's sequence number. Otherwise it would be rejected until `delivery.timeout.ms`
+/// expired, and the abort would have to wait for it.
 #[test]
 fn does_not_hold_up_the_abort() {
     let large = "x".repeat(400);

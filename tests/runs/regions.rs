@@ -1,4 +1,4 @@
-//! Regions and the line to another cluster: what follows from them, what their faults strike, and what the reader says about mistakes.
+//! Tests regions and the link to another cluster, including their effects, their faults, and the parser's error messages.
 
 use tribunal::event::{Fact, FaultFact, WorldFact};
 use tribunal::ids::{BrokerId, ProcessId};
@@ -35,7 +35,7 @@ fn racks_follow_from_regions() {
     assert_eq!((rack(&moved).as_deref(), &moved.geography), (Some("west"), &scenario.geography), "it stays where it is");
 }
 
-/// The processes that a fault crashes, and the number of links that it cuts.
+/// Returns the processes that a fault crashes and the number of links that it cuts.
 fn struck(fault: &str) -> (Vec<String>, usize) {
     let scenario = read(TWO).expect("it has no mistake").with_fault(&format!("at = \"2s\", {fault}")).expect(fault);
     let outcome = tribunal::run(&scenario, 1);

@@ -1,5 +1,5 @@
-//! What a scenario can have done to a cluster: shutdowns, restarts in turn, racks, triggers, failing disks, orders, counts,
-//! releases, and two roles in one process. Each test is a small scenario, run and looked at by its events.
+//! Tests the scenario features that act on a cluster: shutdowns, rolling restarts, racks, triggers, disk failures, admin commands,
+//! counts, releases, and combined roles. Each test runs a small scenario and inspects its events.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::config::{IsrEligibility, Switch};
@@ -13,7 +13,7 @@ use tribunal::trial::{self, Outcome, Trial};
 const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const K2: ProcessId = ProcessId::Controller(2);
 
-/// Three brokers, and what a test adds.
+/// Runs a three-broker scenario with the test's own additions.
 fn run(head: &str, body: &str) -> Outcome {
     let text = format!(
         "name = \"ability\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n{head}\n[[topics]]\nname = \"orders\"\n\
@@ -228,7 +228,7 @@ fn broker_and_controller_in_one_process_serve_and_go_down_together() {
     assert!(violated.is_empty(), "{violated:?}");
 }
 
-/// A paused client or controller cannot make progress: until it resumes there is nothing to examine.
+/// A paused client or controller cannot make progress, so the convergence check does not apply until it resumes.
 #[test]
 fn a_cluster_with_a_paused_client_need_not_converge() {
     let scenario = Scenario::builder("pause")
@@ -242,7 +242,7 @@ fn a_cluster_with_a_paused_client_need_not_converge() {
     assert_eq!(converges.status, tribunal::Status::Ok, "{}", converges.detail);
 }
 
-/// Each seed draws its settings, repeats them, and leaves alone what the user has set.
+/// Each seed deterministically picks values for the varying settings, without overriding the user's own settings.
 #[test]
 fn settings_that_vary_are_drawn_from_the_seed() {
     let text = "name = \"vary\"\nduration = \"4s\"\nedition = 2\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\n[[producers]]\n\
@@ -255,7 +255,7 @@ fn settings_that_vary_are_drawn_from_the_seed() {
     let drawn: std::collections::BTreeSet<_> = (0..40).map(acks).collect();
     assert_eq!(drawn.len(), 3, "{drawn:?}");
     assert!((0..40).all(|seed| acks(seed) == acks(seed)));
-    // With acks=0 or 1 an idempotence that is written out is left out.
+    // With acks=0 or acks=1, an explicit idempotence setting is dropped.
     assert!((0..40).all(|seed| (scenario.draws(seed).len() == 2) == (acks(seed) == Some(Acks::All))));
     let set = scenario.with_settings(&[("producer.p1.acks".into(), "1".into())]).expect("it is a setting");
     assert!((0..40).all(|seed| acks_of(&set, seed) == Some(Acks::Leader)));

@@ -1,4 +1,4 @@
-//! The format as documented: every example of its page in the book is read, and the JSON Schema agrees with the reader.
+//! Tests that every example on the book's scenario format page parses, and that the JSON Schema agrees with the parser.
 
 use std::fs;
 use std::path::Path;
@@ -6,10 +6,10 @@ use std::path::Path;
 use serde_json::Value;
 use tribunal::scenario::{CHECKS, Scenario, schema, stories};
 
-/// What a snippet stands on.
+/// The text that is prepended to each snippet to form a complete scenario.
 const HEAD: &str = "name = \"snippet\"\nduration = \"4s\"\n[cluster]\nbrokers = 3\n";
 
-/// The examples of the page, as whole files.
+/// Returns the page's examples as complete files.
 fn examples() -> Vec<(String, String)> {
     let page = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../book/src/scenario-format.md"))
         .expect("the page is there");
@@ -49,7 +49,7 @@ fn the_examples_show_every_key_of_the_format() {
     }
 }
 
-/// The format's own keys: not Kafka's, which all stand under `config`.
+/// Collects the format's own keys. Kafka's keys are excluded, because they all appear under `config`.
 fn keys_of(schema: &Value, keys: &mut Vec<String>) {
     if let Some(properties) = schema.get("properties").and_then(Value::as_object) {
         for (name, below) in properties {
@@ -116,18 +116,18 @@ fn every_modelled_key_of_kafkas_is_in_the_schema_with_its_sentence() {
     assert_eq!(names.len(), CHECKS.len(), "no check stands twice");
 }
 
-/// A consumer of each kind, to be set otherwise.
+/// A scenario fragment with one consumer of each kind, for testing setting overrides.
 const SETTABLE: &str = "[[topics]]\nname = \"orders\"\n[[consumers]]\nid = \"c1\"\ngroup = \"g\"\ntopics = [\"orders\"]\n\
                         processing = { writes = { topic = \"orders\" } }\n[[consumers]]\nid = \"c2\"\nassign = [\"orders-0\"]\n";
 
-/// What comes of one setting: nothing wrong, or the message with its advice.
+/// Applies one setting and returns either the scenario or the error message with its hint.
 fn message(key: &str, value: &str) -> Result<Scenario, String> {
     let scenario = Scenario::read(&format!("{HEAD}{SETTABLE}"), "s.toml").expect("it is one");
     let set = scenario.with_settings(&[(key.to_owned(), value.to_owned())]);
     set.map_err(|mistake| format!("{} ({})", mistake.message, mistake.help.unwrap_or_default()))
 }
 
-/// What each of a consumer's own keys may be set to, or how it is refused. A key that is new to the format is missing here.
+/// A valid value or the expected error for each consumer key. The test fails if a new key is not added here.
 const OWN_KEYS: &[(&str, Result<&str, &str>)] = &[
     ("id", Err("`id` cannot be changed by a setting")),
     ("count", Err("`count` cannot be changed by a setting")),
@@ -252,7 +252,7 @@ fn what_an_application_writes_is_set_and_what_is_wrong_of_it_is_named() {
     }
 }
 
-/// As much of JSON Schema as ours uses.
+/// Validates a value against the subset of JSON Schema that our schema uses.
 fn accepts(schema: &Value, value: &Value, path: &str) -> Result<(), String> {
     let wrong = |why: &str| Err(format!("{path}: {why}: {value}"));
     if let Some(kinds) = schema.get("type") {
@@ -316,7 +316,7 @@ fn accepts_members(schema: &Value, members: &serde_json::Map<String, Value>, pat
     Ok(())
 }
 
-/// The two kinds of patterns in the schema: times, and comparisons with a number.
+/// Matches the schema's two kinds of patterns, which are durations and numeric comparisons.
 fn is_of_pattern(text: &str, pattern: &str) -> bool {
     if pattern.starts_with("^(<=") {
         let number = text.trim_start_matches(['<', '>', '=', '!']);

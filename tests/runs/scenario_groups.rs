@@ -1,5 +1,5 @@
-//! What a scenario can have consumers and their applications do, and have done to them. Each test is a small scenario, read, or
-//! run and looked at by its events.
+//! Tests the scenario features for consumers and their applications. Each test parses a small scenario, or runs it and inspects its
+//! events.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 mod stages;
@@ -16,7 +16,7 @@ use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trial::{Outcome, Trial};
 
-/// What a test's scenario begins with.
+/// The common prefix of every test scenario.
 const HEAD: &str = "name = \"group\"\nduration = \"8s\"\nluck = \"none\"\n[cluster]\nbrokers = 3\n[[topics]]\nname = \"orders\"\n\
                     partitions = 2\nreplication-factor = 3\n[[producers]]\nid = \"p1\"\ntopic = \"orders\"\n\
                     load = { from = \"1s\", until = \"4s\", rate = 50 }\n";
@@ -195,7 +195,8 @@ fn a_consumer_that_is_shut_down_closes_and_comes_back() {
     assert_eq!(outcome.summary.faults.first().map(|fault| fault.effect.asked), Some(2));
 }
 
-/// Whatever had ended just before, a record is processed because it was polled, and polled because an answer brought it.
+/// A record's processing is caused by the poll that returned it, and that poll by the fetch response, regardless of which event
+/// came just before.
 #[test]
 fn a_record_is_processed_because_of_the_poll_that_has_it() {
     let outcome = run("[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
@@ -214,7 +215,7 @@ fn a_record_is_processed_because_of_the_poll_that_has_it() {
     assert!(processed > 100, "{processed} records");
 }
 
-/// Two members in `g1`, one in each of the protocols' groups, that take no time.
+/// Consumers with zero processing time, two in the classic group `g1` and one in the consumer protocol group `g2`.
 const MEMBERS: &str = "[[consumers]]\nid = \"c\"\ncount = 2\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
                        config = { \"auto.offset.reset\" = \"earliest\" }\n[[consumers]]\nid = \"d\"\ngroup = \"g2\"\n\
                        topics = [\"orders\"]\nconfig = { \"auto.offset.reset\" = \"earliest\", \"group.protocol\" = \"consumer\" }\n";

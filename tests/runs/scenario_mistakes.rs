@@ -1,10 +1,10 @@
-//! What the scenario reader says about files that are wrong: place, message and advice, word for word.
+//! Tests the exact location, message and hint that the scenario parser reports for invalid files.
 //!
-//! Each case is the file `06-lost-ack` with one thing changed.
+//! Each case is the `06-lost-ack` file with one change.
 
 use tribunal::scenario::{Scenario, stories};
 
-/// (the text that is replaced, by what, the message)
+/// Each case holds the text to replace, its replacement, and the expected message.
 #[rustfmt::skip]
 const CASES: &[(&str, &str, &str)] = &[
     ("seed  = 0x2A17", "seed  = ", "s.toml:4:9: this is not TOML: string values must be quoted, expected literal string"),
@@ -259,7 +259,7 @@ fn a_mistake_is_told_with_its_place_and_what_was_probably_meant() {
     assert!(wrong.is_empty(), "these say something else now:\n{}", wrong.join("\n"));
 }
 
-/// Files as word processors, web pages and some editors save them.
+/// Tests the lookalike characters that word processors, web pages and some editors insert.
 #[test]
 fn characters_that_look_like_others_are_named() {
     let help = |text: &str| Scenario::read(text, "s.toml").expect_err("it is not TOML").help.unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What is laid over a scenario: `--set`, rule blocks, `--fault`, `--choose`; and files that are no text at all.
+//! Tests scenario overrides from `--set`, `[[rules]]`, `--fault` and `--choose`, as well as files that are not valid text.
 
 use std::fs;
 use std::path::PathBuf;

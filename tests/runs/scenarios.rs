@@ -1,4 +1,4 @@
-//! Every scenario does what it expects.
+//! Tests that every scenario meets its expectations.
 
 use tribunal::scenario::{FOUND, Scenario, USE_CASES, stories};
 use tribunal::trial::{Outcome, Trial};
@@ -7,7 +7,7 @@ fn hold(scenario: &Scenario) -> Outcome {
     Trial::of(scenario).keep_trace(false).run(scenario.seed)
 }
 
-/// `.ci/run` runs them under each of their rules, too.
+/// `.ci/run` also runs each scenario with each of its variants.
 #[test]
 fn every_scenario_does_what_it_expects_and_none_of_its_faults_is_idle() {
     for (name, text) in stories().chain(FOUND.iter().copied()) {
@@ -21,7 +21,7 @@ fn every_scenario_does_what_it_expects_and_none_of_its_faults_is_idle() {
     }
 }
 
-/// What a use case lives by can be switched off, and then it does not do what it is for.
+/// Disabling the mechanism that a use case relies on must make the use case fail.
 #[test]
 fn a_use_case_misses_its_expectation_without_its_mechanism() {
     let mut switched_off = 0;
@@ -29,7 +29,7 @@ fn a_use_case_misses_its_expectation_without_its_mechanism() {
         let scenario = Scenario::read(text, name).expect("embedded scenarios are well formed");
         for rule in &scenario.rules {
             let mut without = scenario.with_settings(&rule.set).expect("its own rules are well formed");
-            without.settings.clear(); // so that the file's own expectation judges, not the rule's
+            without.settings.clear(); // apply the file's own expectation instead of the variant's
             let outcome = hold(&without);
             assert_eq!(outcome.met, Some(false), "{name} under {}: {:?}", rule.name, outcome.miscounts);
             switched_off += 1;

@@ -1,5 +1,5 @@
-//! Users, rights, passwords and certificates in whole runs. The single decisions of the authorizer are in `machines/authorizer`, and what
-//! real clients are told is in `clients/security`.
+//! End-to-end tests of users, ACLs, passwords and certificates. Individual authorizer decisions are tested in
+//! `machines/authorizer`, and the errors that real clients receive are tested in `clients/security`.
 #![allow(clippy::expect_used, reason = "a test that finds nothing there fails, as it should")]
 
 use tribunal::check::{Checks, Status};
@@ -8,7 +8,7 @@ use tribunal::scenario::Scenario;
 use tribunal::trace::cause;
 use tribunal::trial::{Outcome, Trial};
 
-/// The shop sends ten orders from 2 s to 7 s, and the packer reads them.
+/// A scenario in which `shop` sends ten orders between 2 s and 7 s, and `packer` consumes them.
 const SHOP: &str = r#"
 name = "shop"
 duration = "11s"
@@ -28,7 +28,7 @@ fn scenario(more: &str, settings: &[(&str, &str)]) -> Scenario {
     read.unwrap_or_else(|mistake| panic!("{mistake}"))
 }
 
-/// Also asserts that nothing is violated that is promised.
+/// Runs the scenario and asserts that no guarantee is violated.
 fn run(more: &str, settings: &[(&str, &str)]) -> Outcome {
     let scenario = scenario(more, settings);
     let outcome = Trial::of(&scenario).run(1);
@@ -89,7 +89,7 @@ fn what_is_sent_without_a_right_is_gone_and_what_is_not_read_waits() {
     assert_eq!(acked_and_processed(&run(&revoke("packer read topic ord*"), &[])), (10, 10));
 }
 
-/// Without the creation of ACLs the trace is that of brokers which let everybody in.
+/// With the ACL creation events removed, the trace looks as if the brokers had skipped authorization.
 #[test]
 fn the_checks_notice_a_broker_that_does_not_ask() {
     let scenario = scenario("", &[]);

@@ -1,4 +1,4 @@
-//! Failing runs that are made small.
+//! Tests the shrinking of failing runs.
 
 use std::ops::ControlFlow;
 
@@ -17,7 +17,7 @@ fn a_storm_that_loses_a_record_becomes_a_scenario_for_people() {
     let small = failure.shrink(&storm).expect("it fails");
     assert!(small.size.events * 20 < small.before, "{:?}", small.size);
     assert!(small.size.faults <= 4 && small.size.clients == 1, "{}", small.scenario.text);
-    // The text alone repeats it.
+    // The shrunk scenario's text must be enough to reproduce the failure.
     let again = Scenario::read(&small.scenario.text, "small.toml").expect("its own text");
     let outcome = run(&again, again.seed);
     assert_eq!(outcome.check("acks-all-durable").map(|check| check.status), Some(Status::Violated));

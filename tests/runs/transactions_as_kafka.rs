@@ -1,8 +1,8 @@
-//! The same programs of transactional calls that were recorded on Apache Kafka (`tests/as-kafka/transactions`), run in a scenario: the
-//! same answers, records and offsets.
+//! Replays the transactional calls recorded on Apache Kafka (`tests/as-kafka/transactions`) as scenarios, and expects the same
+//! responses, records and offsets.
 //!
-//! Kafka's client calls the coordinator when its thread gets to it; here each call has its time. A call that takes longer holds up the
-//! later ones of its producer, as in an application with one thread.
+//! Kafka's client makes each call as soon as its thread reaches it, whereas each simulated call has a scheduled time. A slow call
+//! delays the producer's later calls, as it would in a single-threaded application.
 #![allow(clippy::expect_used, clippy::panic, reason = "a test may fail loudly")]
 
 use std::collections::BTreeMap;
@@ -20,11 +20,11 @@ use tribunal::scenario::Scenario;
 use tribunal::sim::host::{RunOptions, Session};
 use tribunal::time::Instant;
 
-/// When the first command runs: the cluster is up, and the internal topics are made with the first call.
+/// The time of the first command, in milliseconds. The cluster is up by then, and the first call creates the internal topics.
 const START: u64 = 5_000;
-/// From one command to the next, in ms.
+/// The interval between commands, in milliseconds.
 const STEP: u64 = 250;
-/// The same after a broker was killed: its session ends after 9 s.
+/// The interval after a broker is killed, in milliseconds. The broker's session expires after 9 s.
 const FAIL_OVER: u64 = 15_000;
 
 /// A line of a script.
@@ -39,7 +39,8 @@ impl Line {
         self.command.get(index).unwrap_or_else(|| panic!("`{}` is too short", self.command.join(" ")))
     }
 
-    /// The producer that makes the call. An administrator terminates a transaction as a newer producer would.
+    /// Returns the producer that makes the call. An admin client terminates a transaction in the same way as a newer producer
+    /// instance.
     fn producer(&self) -> Option<String> {
         match (self.word(0), self.command.get(1).map(String::as_str)) {
             ("terminate", _) => Some(format!("admin-{}", self.at)),
@@ -61,7 +62,7 @@ fn lines(script: &str) -> Vec<Line> {
             "terminate" => 4 * STEP,
             _ => match line.command.get(1).map(String::as_str) {
                 Some("polls") => 10_000,
-                // The first one creates `__transaction_state`.
+                // The first `init` call creates `__transaction_state`, so it needs extra time.
                 Some("init") => 4 * STEP,
                 _ => STEP,
             },
@@ -72,14 +73,14 @@ fn lines(script: &str) -> Vec<Line> {
     lines
 }
 
-/// The brokers' settings that a script's comment names: `# Recorded with key=value and key=value.`
+/// Parses the broker settings from a script comment of the form `# Recorded with key=value and key=value.`
 fn settings(script: &str) -> Vec<(&str, &str)> {
     let comment = script.lines().find_map(|line| line.strip_prefix("# Recorded with "));
     let words = comment.into_iter().flat_map(|text| text.trim_end_matches('.').split(" and "));
     words.map(|word| word.split_once('=').expect("key=value")).collect()
 }
 
-/// The scenario in which the clients make the script's calls.
+/// Builds a scenario whose clients make the script's calls.
 fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
     let end = lines.last().expect("a script has commands").at + FAIL_OVER;
     let config: String = settings(script).iter().map(|(key, value)| format!("\"{key}\" = {value}, ")).collect();
@@ -132,12 +133,12 @@ fn scenario(name: &str, script: &str, lines: &[Line]) -> Scenario {
     Scenario::read(&text, name).unwrap_or_else(|mistake| panic!("{name}: {mistake}\n{text}"))
 }
 
-/// What the clients and coordinators have told so far.
+/// The results that clients and coordinators have reported so far.
 #[derive(Default)]
 struct Told {
     names: BTreeMap<ProcessId, String>,
     topics: BTreeMap<String, Arc<TopicFacts>>,
-    /// The answers to each producer's calls and sends, in order.
+    /// The results of each producer's calls and sends, in order.
     answers: BTreeMap<String, Vec<String>>,
     values: BTreeMap<Digest, String>,
     read: BTreeMap<(String, TopicPartition), Vec<(Offset, String)>>,
@@ -173,7 +174,7 @@ impl Told {
 
     fn observe_client(&mut self, name: String, fact: &ClientFact) {
         let answer = match fact {
-            // Some calls return at once, without an event of their own.
+            // Some calls return immediately and emit no separate event.
             ClientFact::TransactionCalled { .. } => "ok".to_owned(),
             ClientFact::TransactionReturned { call, code, .. } => {
                 let answers = self.answers.entry(name).or_default();
@@ -216,7 +217,7 @@ impl Told {
         TopicPartition::new(self.topics.get(topic).expect("the topic was created").id, PartitionIndex(number))
     }
 
-    /// The partition of `__transaction_state` that stores a transactional id.
+    /// Returns the `__transaction_state` partition that stores a transactional ID.
     fn coordinating(&self, id: &str) -> TopicPartition {
         let partitions = self.topics.get(TRANSACTIONS_TOPIC).expect("the producer has an identity").partitions;
         self.partition(TRANSACTIONS_TOPIC, offsets_partition(id, partitions).0)
@@ -234,7 +235,7 @@ fn joined(items: impl Iterator<Item = String>) -> String {
     if items.is_empty() { "none".to_owned() } else { items.join(" ") }
 }
 
-/// A partition as its newest leader has it, and the leader.
+/// Returns a partition's most recent leader and that leader's replica.
 fn leader(session: &Session, partition: TopicPartition) -> (ProcessId, &Partition) {
     let brokers = (1..=3).map(|number| ProcessId::Broker(BrokerId(number)));
     let copies = brokers.filter_map(|process| {
@@ -244,7 +245,7 @@ fn leader(session: &Session, partition: TopicPartition) -> (ProcessId, &Partitio
     copies.max_by_key(|(_, replica)| replica.epoch()).expect("the partition has a leader")
 }
 
-/// Runs a script. Returns it with our answers, a line each.
+/// Runs a script and returns it with the simulator's responses, one per line.
 fn run(name: &str, script: &str, seed: u64) -> String {
     let lines = lines(script);
     let scenario = scenario(name, script, &lines);
@@ -304,7 +305,8 @@ fn run(name: &str, script: &str, seed: u64) -> String {
     text
 }
 
-/// The recorded answers, a line each. Kafka's client wraps an error that was reported before in a `KafkaException`; here it is the error.
+/// Returns the recorded responses, one per line. Kafka's client wraps a previously reported error in a `KafkaException`, which is
+/// unwrapped here.
 fn recorded(script: &str) -> String {
     let mut text = String::new();
     for Line { command, answer, .. } in lines(script) {
@@ -345,8 +347,8 @@ as_recorded! {
     offsets_without_membership "offsets-without-membership"
 }
 
-/// As `partition-taken-by-rebalance.script`. The applications here make their calls by themselves. Kafka's client reports the refusal as
-/// a `CommitFailedException`.
+/// Mirrors `partition-taken-by-rebalance.script`, except that the simulated applications make their own calls. Kafka's client
+/// reports the rejection as a `CommitFailedException`.
 #[test]
 fn commit_after_a_rebalance() {
     let path = format!("{}/as-kafka/commit-after-rebalance.toml", env!("CARGO_MANIFEST_DIR"));
@@ -355,7 +357,7 @@ fn commit_after_a_rebalance() {
         let (mut told, mut session) = (Told::default(), Session::new(&scenario, &RunOptions::of(seed)));
         session.run_to_end(&mut |event, _| told.observe(event));
         let answers = |name: &str| told.answers.get(name).expect("it made calls").join(" ");
-        // init, begin, send, offsets, and the end.
+        // The five results belong to init, begin, send, send offsets, and the end of the transaction.
         assert_eq!(answers("c1"), "ok ok ok UNKNOWN_MEMBER_ID ok", "seed {seed}");
         assert_eq!(answers("c2"), "ok ok ok ok ok", "seed {seed}");
         let invoices = told.partition("invoices", 0);

@@ -1,4 +1,4 @@
-//! A disk, a clock and an outbox, to call a part of a machine with.
+//! A test harness with a disk, a clock and an outbox, for calling one component of a state machine.
 
 use tribunal::choice::{Choices, Luck};
 use tribunal::context::{Context, Moment, Outbox};
@@ -9,23 +9,23 @@ use tribunal::time::{Instant, Timestamp, Trail};
 
 use super::disk::empty_disk;
 
-/// Broker b1, its disk, and its events so far.
+/// The environment of broker b1, including its disk and the events emitted so far.
 pub struct Bench {
-    /// Its disk.
+    /// The broker's disk.
     pub disk: SimDisk,
-    /// What its wall clock shows.
+    /// The broker's wall-clock time.
     pub wall: Timestamp,
     choices: Choices,
     out: Outbox,
 }
 
 impl Bench {
-    /// With an empty disk, at the beginning of a run.
+    /// Creates a harness with an empty disk at the start of a run.
     pub fn new() -> Self {
         Self { disk: empty_disk(), wall: Timestamp::RUN_START, choices: Choices::new(0, Luck::Seeded, &[]), out: Outbox::default() }
     }
 
-    /// Does something with a Context.
+    /// Runs `act` with a `Context`.
     pub fn turn<T>(&mut self, act: impl FnOnce(&mut Context<'_>) -> T) -> T {
         let moment = Moment {
             at: Instant::ZERO,
@@ -38,14 +38,14 @@ impl Bench {
         act(&mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// Does something, but the process is killed after so many effects of it; its events are dropped.
+    /// Runs `act`, but kills the process after `effects` effects and discards its events.
     pub fn killed_turn<T>(&mut self, effects: u32, act: impl FnOnce(&mut Context<'_>) -> T) {
         self.out = Outbox { last_effect: Some(effects), ..Outbox::default() };
         self.turn(act);
         self.out = Outbox::default();
     }
 
-    /// Takes the facts since the last time.
+    /// Returns the events emitted since the last call.
     pub fn facts(&mut self) -> Vec<Fact> {
         self.out.events.drain(..).map(|(event, _)| event.fact).collect()
     }

@@ -1,5 +1,5 @@
-//! Servers together on a perfect network: every message takes the same time, and nothing is lost unless a test says so. A test can
-//! also take the messages into its own hand, and let a single clock run ahead.
+//! A cluster of servers on a perfect network, where every message has the same latency and is only lost if a test drops it. A test
+//! can also deliver messages manually and advance one server's clock independently.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,23 +16,24 @@ use tribunal::time::{Duration, Instant};
 
 use super::Server;
 
-/// The client that the test plays. Processes that are no server of the cluster are played by the test as well.
+/// The client that the test acts as. The test also acts as any other process that is not a server in the cluster.
 pub const CLIENT: ProcessId = ProcessId::Client(1);
 
-/// What the servers are configured with.
+/// The servers' configuration.
 #[derive(Clone)]
 pub struct Settings {
     pub controllers: Vec<ProcessId>,
     pub config: BrokerConfig,
-    /// Keys that single servers have in their files.
+    /// Per-server overrides in the configuration file.
     pub broker_config: BTreeMap<ProcessId, Vec<(String, String)>>,
     pub topic_defaults: TopicConfig,
     pub variants: Variants,
 }
 
-/// A machine that a cluster can start.
+/// A state machine that a test cluster can start.
 pub trait Member: Machine {
-    /// Over which connections the others learn at once that such a process died; `None`: when they next send to it.
+    /// The kind of connection that is reset immediately when such a process crashes. With `None`, peers only notice the crash on
+    /// their next send.
     const RESET: Option<Purpose> = None;
 
     fn build(process: ProcessId, settings: &Settings) -> Self;
@@ -49,25 +50,25 @@ impl Member for Node {
     }
 }
 
-/// A message under way.
+/// An in-flight message.
 #[derive(Clone, Debug)]
 pub struct Letter {
     pub from: ProcessId,
     pub to: ProcessId,
-    /// The connection that it belongs to; a response on a closed one is lost.
+    /// The message's connection. A response on a closed connection is lost.
     pub connection: ConnectionNumber,
     pub message: Message,
     arrives: Instant,
 }
 
-/// The servers, what is under way, and what happened.
+/// The servers, the in-flight messages and the event history.
 pub struct Cluster<M = Node> {
     pub now: Instant,
     pub settings: Settings,
     pub events: Vec<Event>,
-    /// The answers to processes that the test plays: when, from whom, to whom.
+    /// The responses to the processes that the test acts as, with their time, sender and recipient.
     pub answers: Vec<Answer>,
-    /// Why servers ended themselves, where a test expects that.
+    /// The reasons why servers halted, collected only if the test expects halts.
     pub halts: Option<Vec<(ProcessId, String)>>,
     pub in_flight: Vec<Letter>,
     pub latency: Duration,
@@ -79,7 +80,7 @@ pub struct Cluster<M = Node> {
     next_step: Step,
 }
 
-/// An answer to the test.
+/// A response that was sent to the test.
 pub struct Answer {
     pub from: ProcessId,
     pub to: ProcessId,
@@ -87,12 +88,13 @@ pub struct Answer {
     pub response: Response,
 }
 
-/// A server's place: its disk and number of deaths outlive it.
+/// A server's slot in the cluster, which keeps the disk and the crash count across restarts.
 struct Seat<M> {
     server: Server<M>,
     is_up: bool,
     deaths: u32,
-    /// The true time at which its clock showed zero; a clock that was let run ahead began before the cluster.
+    /// The true time at which the server's clock read zero. The value is negative if the clock was advanced past the cluster's
+    /// time.
     began: i64,
 }
 
@@ -111,7 +113,7 @@ fn signed(at: Instant) -> i64 {
 }
 
 impl Cluster {
-    /// One controller and so many brokers, in the profile `fast`, none of them started.
+    /// Creates a cluster with one controller and the `fast` profile. No server is started yet.
     pub fn new() -> Self {
         Self::of(1, Choices::new(1, Luck::None, &[]))
     }
@@ -125,14 +127,14 @@ impl Cluster {
     }
 }
 
-/// The configuration of a server whose controller writes nothing while nothing happens, so that small situations stay small.
+/// Returns a configuration in which an idle controller writes no records, which keeps small tests small.
 #[must_use]
 pub fn quiet_config() -> BrokerConfig {
     BrokerConfig { metadata_max_idle_interval: Duration::ZERO, ..BrokerConfig::of(Profile::Fast) }
 }
 
 impl<M: Member> Cluster<M> {
-    /// A cluster with so many controllers, none of them started.
+    /// Creates a cluster with the given number of controllers. No server is started yet.
     pub fn of(controllers: u16, luck: Choices) -> Self {
         Self {
             now: Instant::ZERO,
@@ -157,7 +159,7 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// A server starts, for the first time or again.
+    /// Starts or restarts a server.
     pub fn start(&mut self, process: ProcessId) {
         let machine = M::build(process, &self.settings);
         let began = signed(self.now);
@@ -175,19 +177,19 @@ impl<M: Member> Cluster<M> {
         self.step(process, Input::Started);
     }
 
-    /// The process dies; its disk keeps what was written.
+    /// Crashes a process. Its disk keeps everything that was written.
     pub fn crash(&mut self, process: ProcessId) {
         let Some(seat) = self.servers.get_mut(&process).filter(|seat| seat.is_up) else { return };
         (seat.is_up, seat.deaths) = (false, seat.deaths + 1);
         self.in_flight.retain(|letter| letter.to != process);
     }
 
-    /// After so many effects of the server's, nothing of what it does happens any more, until it is started again.
+    /// Suppresses all of a server's effects after the next `effects`, until the server is restarted.
     pub fn kill_after(&mut self, process: ProcessId, effects: u32) {
         self.servers.get_mut(&process).expect("it was started once").server.kill_after(Some(effects));
     }
 
-    /// Crashes a process, and what it sent last is lost; with `is_noticed`, the others learn of it as far as their connections tell.
+    /// Crashes a process and drops its in-flight messages. If `is_noticed` is true, connected peers are notified.
     pub fn kill(&mut self, process: ProcessId, is_noticed: bool) {
         self.crash(process);
         self.in_flight.retain(|letter| letter.from != process);
@@ -204,27 +206,27 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// The disk of a process that was started once.
+    /// Returns the disk of a process that has been started at least once.
     pub fn disk(&mut self, process: ProcessId) -> &mut SimDisk {
         &mut self.servers.get_mut(&process).expect("it was started once").server.disk
     }
 
-    /// Gives a server an input of the scenario's.
+    /// Delivers a scenario input to a server.
     pub fn order(&mut self, process: ProcessId, input: Input) {
         self.step(process, input);
     }
 
-    /// A server that is up.
+    /// Returns a server's state machine if the server is running.
     pub fn node(&self, process: ProcessId) -> Option<&M> {
         self.servers.get(&process).filter(|seat| seat.is_up).map(|seat| &seat.server.machine)
     }
 
-    /// All servers; `None` for the machine of one that is down.
+    /// Returns all servers, with `None` in place of the state machine for servers that are down.
     pub fn nodes(&self) -> impl Iterator<Item = (ProcessId, Option<&M>)> {
         self.servers.keys().map(|process| (*process, self.node(*process)))
     }
 
-    /// Nothing passes between these two from now on, in both directions.
+    /// Blocks all traffic between two processes in both directions.
     pub fn cut(&mut self, one: ProcessId, other: ProcessId) {
         self.cuts.extend([(one, other), (other, one)]);
     }
@@ -238,7 +240,7 @@ impl<M: Member> Cluster<M> {
         self.ask_as(CLIENT, server, request.into())
     }
 
-    /// Sends a request of a process that the test plays.
+    /// Sends a request from a process that the test acts as.
     pub fn ask_as(&mut self, from: ProcessId, server: ProcessId, request: Request) -> CorrelationId {
         self.next_correlation += 1;
         let correlation = CorrelationId(self.next_correlation);
@@ -248,19 +250,19 @@ impl<M: Member> Cluster<M> {
         correlation
     }
 
-    /// The same, without the time that the message takes.
+    /// Sends a client's request and delivers it immediately.
     pub fn ask_now(&mut self, server: ProcessId, request: Request) {
         self.ask(server, request);
         let letter = self.in_flight.pop().expect("it was just sent");
         self.deliver(letter);
     }
 
-    /// The answer to a request, if it has come.
+    /// Returns the response to a request, if it has arrived.
     pub fn answer(&self, correlation: CorrelationId) -> Option<&Response> {
         self.answers.iter().find(|answer| answer.correlation == correlation).map(|answer| &answer.response)
     }
 
-    /// Lets so much time pass: messages arrive and deadlines come, in their order.
+    /// Advances time by `span`, processing messages and deadlines in order.
     pub fn run(&mut self, span: Duration) {
         let until = self.now.plus(span);
         loop {
@@ -282,7 +284,7 @@ impl<M: Member> Cluster<M> {
         self.now = until;
     }
 
-    /// Delivers everything that is under way, and what follows from it, without letting time pass.
+    /// Delivers all in-flight messages and any messages that they trigger, without advancing time.
     pub fn deliver_all(&mut self) {
         while !self.in_flight.is_empty() {
             let letter = self.in_flight.remove(0);
@@ -290,7 +292,7 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// Lets time pass on one clock alone, deadline after deadline; nothing is delivered.
+    /// Advances one server's clock through its deadlines without delivering any messages.
     pub fn elapse(&mut self, process: ProcessId, span: Duration) {
         let now = self.now;
         let mut left = i64::try_from(span.0).expect("short runs");
@@ -307,18 +309,18 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// How long a server waits for its next deadline.
+    /// Returns the time until a server's next deadline.
     pub fn time_to_deadline(&self, process: ProcessId) -> Option<Duration> {
         let due = self.servers.get(&process)?.next_deadline()?;
         Some(Duration(u64::try_from(due - signed(self.now)).unwrap_or(0)))
     }
 
-    /// The events of `process`, in order.
+    /// Returns the events of `process` in order.
     pub fn facts_of(&self, process: ProcessId) -> impl Iterator<Item = &Fact> {
         self.events.iter().filter(move |event| event.process == process).map(|event| &event.fact)
     }
 
-    /// A message arrives, unless it is lost or the receiver is down.
+    /// Delivers a message, unless the message is lost or the recipient is down.
     pub fn deliver(&mut self, letter: Letter) {
         let Letter { from, to, connection, message, .. } = letter;
         if self.cuts.contains(&(from, to)) {
@@ -345,7 +347,7 @@ impl<M: Member> Cluster<M> {
         self.turn(process, |machine, cx| machine.step(input, cx));
     }
 
-    /// Does something with a server that is up, and sends what it sent.
+    /// Runs `act` on a running server and sends the resulting messages.
     pub fn turn(&mut self, process: ProcessId, act: impl FnOnce(&mut M, &mut Context<'_>)) {
         let Some(seat) = self.servers.get_mut(&process).filter(|seat| seat.is_up) else { return };
         seat.server.now = seat.mono(self.now);
@@ -390,7 +392,7 @@ impl<M: Member> Cluster<M> {
         }
     }
 
-    /// The number of the connection from a client to a server: each death and each closing makes a new one.
+    /// Returns the number of the connection from a client to a server. Every crash and every close starts a new connection.
     fn connection(&self, client: ProcessId, server: ProcessId, purpose: Purpose) -> ConnectionNumber {
         let deaths = |process| self.servers.get(&process).map_or(0, |seat| seat.deaths);
         let closed = self.closed.get(&(client, server, purpose)).copied().unwrap_or(0);
@@ -399,7 +401,7 @@ impl<M: Member> Cluster<M> {
 
     fn post(&mut self, from: ProcessId, to: ProcessId, connection: ConnectionNumber, message: Message) {
         let letter = Letter { from, to, connection, message, arrives: self.now.plus(self.latency) };
-        // Where the test delivers by hand, an answer to the test itself needs no hand.
+        // Even when the test delivers messages manually, responses to the test itself are delivered automatically.
         if self.latency == Duration::ZERO && !self.servers.contains_key(&to) {
             self.deliver(letter);
         } else {

@@ -1,4 +1,4 @@
-//! A client alone on a desk: one turn at a time, without a world around it.
+//! Runs a single client one turn at a time, without a simulator.
 
 use tribunal::choice::Choices;
 use tribunal::context::{Context, Input, Machine, Moment, Outbox};
@@ -6,10 +6,10 @@ use tribunal::ids::{Incarnation, ProcessId};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::{Instant, Timestamp, Trail};
 
-/// The client on the desk.
+/// The process ID of the client under test.
 pub const ME: ProcessId = ProcessId::Client(1);
 
-/// Gives the machine one input at `now`, on clocks that are right.
+/// Delivers one input to the state machine at `now`, with no clock skew.
 pub fn turn(machine: &mut dyn Machine, input: Input, now: Instant, choices: &mut Choices) -> Outbox {
     let wall = Timestamp(Timestamp::RUN_START.0 + i64::try_from(now.0 / 1_000).expect("a test is short"));
     let moment = Moment { at: now, process: ME, incarnation: Incarnation(1), mono: now, wall, trail: Trail::NONE };

@@ -1,4 +1,4 @@
-//! What a test does to a disk besides what a machine can: list it, damage it, let it fail, cut its power.
+//! Test-only disk operations for listing files, corrupting data, injecting failures and cutting the power.
 
 use tribunal::context::{Disk, DiskView};
 use tribunal::event::{DiskFault, FaultIndex};
@@ -7,21 +7,22 @@ use tribunal::ids::LogDirectory;
 use tribunal::sim::disk::{DiskRule, PowerLuck, SimDisk};
 use tribunal::time::Duration;
 
-/// The test's side of a disk.
+/// Extends a disk with operations that only tests can perform.
 pub trait TestDisk {
-    /// The files and their lengths, by name.
+    /// Returns the files and their lengths, sorted by name.
     fn list_all(&self) -> Vec<(FilePath, usize)>;
-    /// The path of the file with this name.
+    /// Returns the path of the file with this name.
     fn find(&self, name: &str) -> Result<FilePath, String>;
-    /// Changes the bytes of a file; the change is durable.
+    /// Modifies a file's bytes durably.
     fn change(&mut self, file: FilePath, change: impl FnOnce(&mut Vec<u8>));
-    /// From now on every write and sync fails, or works again.
+    /// Sets whether all subsequent writes and syncs fail.
     fn set_failing(&mut self, fails: bool);
-    /// The power fails: names that were not synced are undone, and of each file's unsynced bytes as many stay as `keep` says.
+    /// Simulates a power failure. Unsynced directory entries are reverted, and `keep` decides how many of each file's unsynced
+    /// bytes survive.
     fn lose_power_but(&mut self, keep: impl FnMut(u64) -> u64);
 }
 
-/// A disk whose log directory is durable, as that of a broker which has run before.
+/// Returns an empty disk whose log directory is already durable, as on a broker that has run before.
 pub fn empty_disk() -> SimDisk {
     let mut disk = SimDisk::default();
     disk.sync_folder(Folder::Root(LogDirectory::FIRST)).expect("a new disk works");

@@ -1,5 +1,5 @@
-//! A coordinator of one group of the consumer protocol, with nothing around it: records are applied at once, deadlines kept,
-//! and after each decision it is asserted that no two members own one partition, that epochs rise, and that replay agrees.
+//! A standalone coordinator for one consumer protocol group, which applies records immediately and tracks deadlines. After each
+//! decision, it asserts that no partition has two owners, that epochs increase, and that a replay yields the same state.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use tribunal::event::{GroupFact, GroupId, MemberId};
 use tribunal::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use tribunal::time::{Duration, Instant};
 
-/// What a deadline is for.
+/// The purpose of a deadline.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Due {
     Session,
@@ -22,15 +22,15 @@ pub enum Due {
     Sync,
 }
 
-/// The coordinator.
+/// The coordinator under test.
 pub struct GroupDesk {
     pub group: ConsumerGroup,
     pub topics: TopicsView,
     pub config: BrokerConfig,
     pub now: Instant,
-    /// What happened since it was last taken.
+    /// The events emitted since they were last taken.
     pub facts: Vec<GroupFact>,
-    /// What the group became when its last member of the consumer protocol went.
+    /// The classic group that this group was downgraded to when its last consumer protocol member left.
     pub downgraded: Option<ClassicHandover>,
     pub log: Vec<ConsumerRecord>,
     timers: BTreeMap<(Due, MemberId), Instant>,
@@ -42,7 +42,7 @@ impl GroupDesk {
         Self {
             group: ConsumerGroup::new(GroupId::new("g1".to_owned())),
             topics: TopicsView::default(),
-            // Most scripts and laws are about who gets what, not when.
+            // Most scripts and property tests check the assignment itself, not its timing.
             config: BrokerConfig { group_consumer_assignment_interval: Duration::ZERO, ..BrokerConfig::of(Profile::Kafka) },
             now: Instant::ZERO,
             facts: Vec::new(),
@@ -67,7 +67,7 @@ impl GroupDesk {
         Environment { topics: &self.topics, config: &self.config, timings, now: self.now }
     }
 
-    /// Writes a decision down.
+    /// Applies a decision and appends its records to the log.
     pub fn take<A>(&mut self, decision: Decision<A>) -> A {
         for record in &decision.records {
             self.group.apply(record);
@@ -116,7 +116,7 @@ impl GroupDesk {
         self.timers.remove(&(due, member));
     }
 
-    /// Time passes; what falls due in it is done in order.
+    /// Advances time and handles the expired deadlines in order.
     pub fn pass(&mut self, span: Duration) {
         let end = self.now.plus(span);
         while let Some((key, at)) = self.timers.iter().min_by_key(|(_, at)| **at).map(|(key, at)| (key.clone(), *at)) {
@@ -159,7 +159,7 @@ impl GroupDesk {
         assert_eq!(wanted, distinct.len(), "a plan gives each partition once");
     }
 
-    /// Another coordinator takes over, and reads the log from the start.
+    /// Simulates a failover to a new coordinator, which replays the log from the start.
     pub fn fail_over(&mut self) {
         self.group = self.replayed();
         self.timers.clear();
@@ -168,7 +168,7 @@ impl GroupDesk {
         }
     }
 
-    /// The group that a coordinator would know which reads the log from the start.
+    /// Returns the group as a new coordinator would rebuild it from the log.
     pub fn replayed(&self) -> ConsumerGroup {
         let mut group = ConsumerGroup::new(self.group.id.clone());
         self.log.iter().for_each(|record| group.apply(record));

@@ -1,8 +1,9 @@
-//! How laws are tried: always with the same random inputs, so that a suite that was green stays so.
+//! The configuration for property tests, which always use the same random inputs so that a passing suite keeps passing.
 
 use proptest::test_runner::{Config, RngSeed};
 
-/// So many inputs, drawn from a fixed seed. A failing input is kept as a test of its own, not in a file of seeds.
+/// Returns a configuration that generates `cases` inputs from a fixed seed. Save a failing input as a separate test, not in a seed
+/// file.
 pub fn cases(cases: u32) -> Config {
     Config { cases, rng_seed: RngSeed::Fixed(0x07b1_b07a), failure_persistence: None, ..Config::default() }
 }

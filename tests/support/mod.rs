@@ -1,4 +1,5 @@
-//! What the tests of machines stand on: a disk in memory and a Context around it. `traces` are for the tests of the program, too.
+//! Shared support for the state machine tests, such as an in-memory disk and a `Context` around it. The binary's tests also use
+//! `traces`.
 
 #![allow(clippy::new_without_default, reason = "a test says what it begins with")]
 

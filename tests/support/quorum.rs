@@ -1,4 +1,4 @@
-//! A metadata quorum without what stands on it: each server applies what is committed, as records with their offsets.
+//! A metadata quorum without a controller on top. Each server simply collects the committed records with their offsets.
 
 use bytes::Bytes;
 use tribunal::choice::{Choices, Luck};
@@ -10,29 +10,29 @@ use tribunal::time::{Duration, Instant};
 
 use super::cluster::{Cluster, Member, Settings};
 
-/// One server.
+/// One server in the quorum.
 pub struct RaftServer {
     pub raft: RaftNode,
-    /// What it knows to be committed: each record with its offset.
+    /// The records that the server knows to be committed, with their offsets.
     pub applied: Vec<(Offset, Bytes)>,
-    /// Up to where it has applied the log.
+    /// The offset up to which the server has applied the log.
     pub applied_end: Offset,
-    /// Whether it leads, as far as its owner knows.
+    /// Whether the Raft node has reported that it is the leader.
     pub leads: bool,
-    /// How often it was given a snapshot while it led.
+    /// The number of snapshots that the server received while it was the leader.
     pub snapshots_while_leading: u32,
 }
 
 pub type Quorum = Cluster<RaftServer>;
 
-/// A quorum of so many controllers, `k1` and on, whose messages take no time.
+/// Creates a quorum of controllers named `k1`, `k2` and so on, with no network latency.
 pub fn quorum(voters: u16, luck: Choices) -> Quorum {
     let mut quorum = Quorum::of(voters, luck);
     (quorum.latency, quorum.halts) = (Duration::ZERO, Some(Vec::new()));
     quorum
 }
 
-/// The same, without luck.
+/// Creates a quorum that uses no randomness.
 pub fn quiet_quorum(voters: u16) -> Quorum {
     quorum(voters, Choices::new(0, Luck::None, &[]))
 }
@@ -70,7 +70,7 @@ impl Machine for RaftServer {
 }
 
 impl RaftServer {
-    /// Applies what the raft node reports, as its owner would.
+    /// Applies the Raft node's notifications, as a controller would.
     pub fn follow_news(&mut self, cx: &mut Context<'_>) {
         while let Some(news) = self.raft.take_news() {
             match news {
@@ -95,19 +95,19 @@ impl RaftServer {
         }
     }
 
-    /// Writes a snapshot of all that it has applied.
+    /// Writes a snapshot of all applied records.
     pub fn write_snapshot(&mut self, cx: &mut Context<'_>) {
         self.raft.write_snapshot(self.applied_end, self.applied.iter().map(pack).collect(), cx);
     }
 }
 
 impl Quorum {
-    /// A server that is up.
+    /// Returns a server's Raft node if the server is running.
     pub fn raft(&self, process: ProcessId) -> Option<&RaftNode> {
         self.node(process).map(|server| &server.raft)
     }
 
-    /// The leader of the highest epoch.
+    /// Returns the leader with the highest epoch.
     pub fn leader(&self) -> Option<ProcessId> {
         let up = self.nodes().filter_map(|(process, server)| Some((server?.raft.epoch(), process, server?.raft.role())));
         up.filter(|(.., role)| *role == QuorumRole::Leader)
@@ -115,7 +115,7 @@ impl Quorum {
             .map(|(_, process, _)| process)
     }
 
-    /// The owner of a server has records to append, if it leads.
+    /// Appends records on a server if it is the leader.
     pub fn append(&mut self, process: ProcessId, records: &[&str]) {
         let records: Vec<Bytes> = records.iter().map(|record| Bytes::copy_from_slice(record.as_bytes())).collect();
         self.act(process, |raft, cx| {
@@ -125,7 +125,7 @@ impl Quorum {
         });
     }
 
-    /// The owner of a server does something with it.
+    /// Runs `act` on a server's Raft node.
     pub fn act(&mut self, process: ProcessId, act: impl FnOnce(&mut RaftNode, &mut Context<'_>)) {
         self.turn(process, |server, cx| {
             act(&mut server.raft, cx);
@@ -134,7 +134,7 @@ impl Quorum {
     }
 }
 
-/// In a snapshot a record is kept with its offset, so that tests can compare.
+/// Serializes a record with its offset for a snapshot, so that tests can compare histories.
 fn pack((offset, record): &(Offset, Bytes)) -> Bytes {
     Bytes::from([&offset.0.to_le_bytes(), record.as_ref()].concat())
 }

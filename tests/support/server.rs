@@ -1,4 +1,4 @@
-//! A server alone: one machine, its disk, and its clock in the test's hand.
+//! A standalone server with one state machine, a disk, and a clock that the test controls.
 
 use tribunal::choice::{Choices, Luck};
 use tribunal::context::{Context, Effect, Moment, Outbox};
@@ -7,11 +7,11 @@ use tribunal::ids::{Incarnation, ProcessId};
 use tribunal::sim::disk::SimDisk;
 use tribunal::time::{Duration, Instant, Timestamp, Trail};
 
-/// One process and all that belongs to it.
+/// A process with its state machine, disk and clock.
 pub struct Server<M> {
     pub machine: M,
     pub disk: SimDisk,
-    /// Its `mono` clock, which the test moves.
+    /// The server's monotonic clock, which the test advances.
     pub now: Instant,
     pub(super) incarnation: Incarnation,
     pub(super) out: Outbox,
@@ -20,7 +20,7 @@ pub struct Server<M> {
 }
 
 impl<M> Server<M> {
-    /// A process with an empty disk and without luck.
+    /// Creates a process with an empty disk and no randomness.
     pub fn new(process: ProcessId, machine: M) -> Self {
         Self::with_luck(process, machine, Choices::new(0, Luck::None, &[]))
     }
@@ -30,12 +30,12 @@ impl<M> Server<M> {
         Self { machine, disk, now, incarnation, out: Outbox::default(), process, choices }
     }
 
-    /// Does something with the machine and a Context.
+    /// Runs `act` with the state machine and a `Context`.
     pub fn turn<T>(&mut self, act: impl FnOnce(&mut M, &mut Context<'_>) -> T) -> T {
         self.turn_at(self.now, act)
     }
 
-    /// The same, where the true time is another than the process's own.
+    /// Runs `act` at the true time `at`, which may differ from the process's own clock.
     pub(super) fn turn_at<T>(&mut self, at: Instant, act: impl FnOnce(&mut M, &mut Context<'_>) -> T) -> T {
         self.out.effect_count = 0;
         let moment = Moment {
@@ -49,18 +49,18 @@ impl<M> Server<M> {
         act(&mut self.machine, &mut Context::new(moment, &mut self.disk, &mut self.choices, &mut self.out))
     }
 
-    /// After so many effects of its next turns the process is dead; `None` lets it live.
+    /// Kills the process after the given number of effects in its next turns. `None` keeps the process alive.
     pub fn kill_after(&mut self, effects: Option<u32>) {
         self.out.last_effect = effects;
         self.out.is_dead = false;
     }
 
-    /// Lets time pass.
+    /// Advances the server's clock.
     pub fn advance(&mut self, span: Duration) {
         self.now = self.now.plus(span);
     }
 
-    /// Takes the events and effects since the last time.
+    /// Returns the events and effects since the last call.
     pub fn take(&mut self) -> (Vec<Event>, Vec<Effect>) {
         let events = self.out.events.drain(..).map(|(event, _)| event).collect();
         (events, std::mem::take(&mut self.out.effects))

@@ -193,7 +193,7 @@ impl Host {
         self.began.1.plus(Duration(passed))
     }
 
-    /// Advances simulated time to the present, unless an earlier event is still pending.
+    /// Advances simulated time to the current time, unless an earlier event is still pending.
     fn pass_time(&self, world: &mut World) {
         let now = self.now().min(self.limit);
         if world.next_time().is_none_or(|next| next > now) {

@@ -1,4 +1,4 @@
-//! The rules of ACLs against the decisions of Apache Kafka 4.3.0, which `Record.java` has recorded.
+//! Compares our ACL evaluation with the decisions of Apache Kafka 4.3.0, as recorded by `Record.java`.
 
 use tribunal::config::{BrokerConfig, Profile};
 use tribunal::security::{Acl, Acls, Identity, Operation, ResourceKind, Rights};

@@ -1,4 +1,5 @@
-//! One way to break each claim, and the other claims that it breaks: the checks must find each, by its name.
+//! Defines one anomaly per check, along with the other checks that the anomaly also violates. Each anomaly must be reported by the
+//! named check.
 
 use std::sync::Arc;
 
@@ -10,11 +11,11 @@ use tribunal::event::{
 use tribunal::ids::{BrokerId, Digest, Incarnation, LeaderEpoch, Offset, ProcessId, TopicPartition};
 use tribunal::time::Duration;
 
-/// A way to break a claim at the end of a valid history in which b1, b2 and b3 are up and in sync.
+/// An anomaly to inject at the end of a valid history in which b1, b2 and b3 are up and in sync.
 pub(super) struct Anomaly {
-    /// The check that must find it.
+    /// The check that must detect the anomaly.
     pub(super) name: &'static str,
-    /// The other checks that always find it.
+    /// The other checks that always detect the anomaly too.
     pub(super) companions: &'static [&'static str],
     pub(super) inject: fn(&mut Cluster),
 }
@@ -62,19 +63,19 @@ fn others(cluster: &Cluster) -> (u16, u16) {
     (followers.next().expect("two follow"), followers.next().expect("two follow"))
 }
 
-/// Retention deletes a segment whose records are new.
+/// Retention deletes a segment whose records have not expired.
 fn delete_what_is_young(cluster: &mut Cluster) {
     cluster.produce(1, Acks::All);
     cluster.expire(cluster.leader, 0, 1, RetentionReason::Time);
 }
 
-/// The cleaner removes the only record of a key.
+/// The cleaner removes the only record for a key.
 fn drop_the_latest_of_a_key(cluster: &mut Cluster) {
     cluster.produce(1, Acks::All);
     cluster.drop_records(cluster.leader, &[(cluster.high_watermark - 1, CleaningReason::Superseded)]);
 }
 
-/// c1 has a value; its tombstone is written and removed again before c1 reads on.
+/// Consumer c1 reads a value, and the key's tombstone is written and removed before c1 polls again.
 fn come_by_after_the_tombstone(cluster: &mut Cluster) {
     for _ in 0..64 {
         cluster.poll();
@@ -97,7 +98,7 @@ fn come_by_after_the_tombstone(cluster: &mut Cluster) {
     cluster.poll();
 }
 
-/// The ISR is the leader alone; its power fails, and an acknowledged record was not synced.
+/// The leader is the only ISR member and loses power before it has synced an acknowledged record.
 pub(super) fn lose_a_sole_copy(cluster: &mut Cluster) {
     let (one, other) = others(cluster);
     cluster.crash(one);
@@ -111,7 +112,7 @@ pub(super) fn lose_a_sole_copy(cluster: &mut Cluster) {
     cluster.recover(leader, end - 1);
 }
 
-/// acks=1, and the leader dies before any follower has fetched.
+/// With acks=1, the leader crashes before any follower has fetched the record.
 pub(super) fn lose_what_only_the_leader_had(cluster: &mut Cluster) {
     let sent = cluster.invoke(Acks::Leader);
     let offset = cluster.append(&[sent.digest]);
@@ -119,7 +120,7 @@ pub(super) fn lose_what_only_the_leader_had(cluster: &mut Cluster) {
     cluster.crash(cluster.leader);
 }
 
-/// Between two leaders, a member of the ISR truncates committed records.
+/// During a leader change, an ISR member truncates committed records.
 fn cut_a_candidate(cluster: &mut Cluster) {
     cluster.produce(2, Acks::Leader);
     let (one, _) = others(cluster);
@@ -127,7 +128,7 @@ fn cut_a_candidate(cluster: &mut Cluster) {
     cluster.cut(one, cluster.end(one) - 1, TruncationReason::HighWatermark);
 }
 
-/// A follower writes another record than its leader in the same epoch.
+/// A follower writes a record that differs from the leader's record in the same epoch.
 fn fork_a_follower(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let sent = cluster.invoke(Acks::Leader);
@@ -143,7 +144,7 @@ fn run_ahead_of_the_isr(cluster: &mut Cluster) {
     cluster.advance(base + 1);
 }
 
-/// A leader does not know that a member left the ISR, and does not wait for it either.
+/// A leader stops waiting for a follower that it still considers part of the ISR.
 fn forget_who_is_counted_on(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     cluster.isr.retain(|broker| *broker != one);
@@ -154,7 +155,7 @@ fn forget_who_is_counted_on(cluster: &mut Cluster) {
     cluster.advance(base + 1);
 }
 
-/// The controller adds a replica to the ISR that its leader did not propose. (It has every record.)
+/// The controller adds a replica to the ISR without a proposal from the leader. The replica has every record.
 fn take_in_whom_the_leader_does_not_count_on(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let all = cluster.isr.clone();
@@ -178,7 +179,7 @@ fn go_back_to_an_old_quorum_epoch(cluster: &mut Cluster) {
     cluster.push(k(3), fact(LeaderEpoch(6)));
 }
 
-/// A broker is fenced, but stays in the ISR. (Its registration is its first one, or that of its second incarnation.)
+/// A broker is fenced but stays in the ISR. Its registration belongs to either its first or its second incarnation.
 fn fence_a_member_and_keep_it(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let (broker, epoch) = (BrokerId(one), cluster.registration(one));
@@ -200,13 +201,13 @@ fn vote_twice(cluster: &mut Cluster) {
     cluster.push(k(3), RaftFact::VoteCast { epoch, candidate: voter(2, 1) });
 }
 
-/// k1 drops two voters, one record after the other, before the first is committed.
+/// Controller k1 removes two voters in consecutive records without waiting for the first removal to commit.
 fn change_two_voters_at_once(cluster: &mut Cluster) {
     cluster.change_voters(1, 10, LeaderEpoch(1), vec![voter(1, 1), voter(2, 1)]);
     cluster.change_voters(1, 11, LeaderEpoch(1), vec![voter(1, 1)]);
 }
 
-/// A broker's copy of the metadata has another record than k1's, of the same epoch.
+/// A broker's metadata log differs from k1's log within the same epoch.
 fn fork_the_metadata(cluster: &mut Cluster) {
     let (partition, epoch) = (TopicPartition::METADATA, LeaderEpoch(1));
     cluster.push(b(1), LogFact::EpochStarted { partition, epoch, start: Offset(0) });
@@ -224,14 +225,14 @@ fn take_the_watermark_back(cluster: &mut Cluster) {
     cluster.advance(back);
 }
 
-/// A follower takes over its leader's high watermark although its own log ends before.
+/// A follower adopts the leader's high watermark even though its own log ends earlier.
 fn learn_too_much(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let (old, new) = (Offset(cluster.high_watermark), Offset(cluster.end(one) + 1));
     cluster.push(b(one), ReplicaFact::HighWatermarkLearned { partition: ORDERS, old, new });
 }
 
-/// A leader answers an acks=all request although the ISR is smaller than it must be.
+/// A leader acknowledges an acks=all request even though the ISR is below the minimum size.
 fn answer_alone(cluster: &mut Cluster) {
     let (one, other) = others(cluster);
     cluster.crash(one);
@@ -253,7 +254,7 @@ fn lead_twice(cluster: &mut Cluster) {
     cluster.push(b(one), ReplicaFact::BecameLeader { partition: ORDERS, epoch, end, high_watermark: Offset(0), isr });
 }
 
-/// A broker that lags and has left the ISR becomes leader. (No acknowledged record is missing in its log.)
+/// A lagging broker that has left the ISR becomes leader. Its log still contains every acknowledged record.
 fn lead_without_the_committed(cluster: &mut Cluster) {
     let (one, _) = others(cluster);
     let end = Offset(cluster.end(one));
@@ -312,7 +313,7 @@ fn own_what_another_has(cluster: &mut Cluster) {
     cluster.give(SECOND, 2);
 }
 
-/// c1 commits what it has polled, dies before it has processed it, and reads on from there.
+/// Consumer c1 commits the records it polled, crashes before processing them, and resumes from the committed offset.
 fn go_on_beyond_what_died(cluster: &mut Cluster) {
     cluster.produce(2, Acks::All);
     cluster.poll();
@@ -345,7 +346,7 @@ fn fail_an_assertion(cluster: &mut Cluster) {
     cluster.push(b(1), WorldFact::AssertionFailed { message: Arc::new("offsets only grow".to_owned()) });
 }
 
-/// A follower stays behind although nothing prevents its fetches.
+/// A follower keeps lagging even though nothing prevents it from fetching.
 fn leave_a_follower_behind(cluster: &mut Cluster) {
     let sent = cluster.invoke(Acks::Leader);
     let base = cluster.append(&[sent.digest]);

@@ -1,4 +1,4 @@
-//! Logs that are deleted or lost by a disk: which of these are violations.
+//! Tests which cases of deleted logs and disk data loss count as violations.
 
 use super::testing::{Cluster, NOTHING, ORDERS, b, k, named, segment};
 use tribunal::check::{Promises, Status};
@@ -36,7 +36,7 @@ fn a_replica_that_is_deleted_is_a_loss_only_while_the_controller_counts_on_it() 
     assert_eq!(cluster.violated(), NOTHING, "the leader does not know yet, and that is no loss");
 }
 
-/// A log is renamed before its files are deleted: a power failure may undo the renaming, with all records in it.
+/// A log is renamed before its files are deleted, so a power failure may undo the rename and restore all of the log's records.
 #[test]
 fn a_deleted_log_may_come_back_as_it_was_until_another_is_begun() {
     let mut cluster = Cluster::new();
@@ -61,8 +61,9 @@ fn a_deleted_log_may_come_back_as_it_was_until_another_is_begun() {
     assert_eq!(anew.violated(), ["log-matching", "recovery-prefix"], "what was not in it does not come back");
 }
 
-/// Found by the storm over a quorum at seed 0x1c4: b2 was paused when it was to lead e1. Meanwhile b3 lost its unsynced end and
-/// left the ISR, and b1 led e2. b2 resumes and first learns of e1, whose ISR had b3 in it.
+/// Regression test for seed 0x1c4 of the quorum chaos scenario. Broker b2 was paused when it was elected for e1. Meanwhile, b3 lost
+/// its unsynced tail and left the ISR, and b1 became leader for e2. When b2 resumes, it first learns about e1, whose ISR included
+/// b3.
 #[test]
 fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
     let mut cluster = Cluster::new();
@@ -89,7 +90,7 @@ fn a_leader_of_an_epoch_long_past_may_count_on_a_copy_that_was_lost_since() {
     assert_eq!(wrong.violated(), ["committed-kept", "strong-isr", "weak-isr"], "who counts on it anew is wrong");
 }
 
-/// A member recovers less than it had synced: a violation, unless its disk reports a fault.
+/// An ISR member that recovers less than it had synced is a violation, unless its disk reports a fault.
 #[test]
 fn a_failed_read_is_reported_after_the_recovery_and_excuses_it() {
     let mut cluster = Cluster::new();
@@ -103,7 +104,7 @@ fn a_failed_read_is_reported_after_the_recovery_and_excuses_it() {
     assert_eq!(cluster.violated(), NOTHING);
 }
 
-/// A power failure removed the folder of a log: there is no recovery, and only the broker's log end shows it.
+/// A power failure removed a log's directory, so no recovery runs and only the broker's log end offset reveals the loss.
 #[test]
 fn a_log_that_begins_anew_without_a_word_is_a_log_read_back_empty() {
     let mut cluster = Cluster::new();

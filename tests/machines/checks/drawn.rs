@@ -1,4 +1,5 @@
-//! Histories drawn at random: a valid one violates nothing, and whatever came before, an anomaly is found by its name.
+//! Tests the checks on random histories. A valid history violates nothing, and an anomaly is detected by the right check regardless
+//! of what preceded it.
 
 use proptest::prelude::{Just, Strategy, prop_assert, prop_assert_eq, prop_oneof, proptest};
 use proptest::sample::select;
@@ -10,7 +11,7 @@ use tribunal::check::CLAIMS;
 use tribunal::event::Acks;
 use tribunal::time::Duration;
 
-/// What may happen in a valid history.
+/// An operation that can occur in a valid history.
 #[derive(Clone, Debug)]
 enum Happening {
     Produce(usize, Acks),

@@ -1,4 +1,4 @@
-//! The committed offsets that consumers fetch, in a history written by hand.
+//! Tests the check on the committed offsets that consumers fetch, using a handwritten history.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ fn commit(offset: u64) -> Arc<CommitFacts> {
     Arc::new(CommitFacts { group: g1(), member: member(CONSUMER), epoch: 1, offsets: vec![(ORDERS, Offset(offset))] })
 }
 
-/// A group whose coordinator is b1.
+/// Creates a group whose coordinator is b1.
 fn coordinated() -> Cluster {
     let mut cluster = Cluster::new();
     let topic =
@@ -27,7 +27,7 @@ fn coordinated() -> Cluster {
     cluster
 }
 
-/// The consumer asks for its committed offset, gets `answer`, and is judged.
+/// Returns the check's status after the consumer fetches its committed offset and receives `answer`.
 fn fetched(mut cluster: Cluster, answer: u64) -> Status {
     let message = |is_response| MessageFacts {
         api: ApiKey::OffsetFetch,

@@ -1,4 +1,4 @@
-//! Behaviour of groups that looks like an anomaly and is none; the anomalies are in `anomalies`.
+//! Tests valid group behavior that resembles an anomaly. The real anomalies are in `anomalies`.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ fn cluster() -> Cluster {
     cluster
 }
 
-/// The partition goes from c1 to c2 correctly.
+/// Moves the partition from c1 to c2 correctly.
 fn hand_over(cluster: &mut Cluster, from: u64, why: PositionReason) {
     cluster.change_group(GroupState::PreparingRebalance, 1);
     cluster.take_back(CONSUMER, 1);
@@ -183,7 +183,7 @@ fn what_retention_deleted_before_the_reader_came_is_no_skip() {
 #[test]
 fn a_reader_that_does_not_see_that_the_log_was_cut_misses_what_was_written_instead() {
     let mut cluster = cluster();
-    // b2 has only the first two, and becomes leader.
+    // Broker b2 has only the first two records and becomes leader.
     cluster.crash(1);
     cluster.push(
         b(2),
@@ -208,7 +208,7 @@ fn a_partition_is_idle_from_its_owners_goodbye_until_the_next_one_knows_where_to
     assert_eq!(cluster.counts().partition_idle_us, 0, "before its first owner a partition is not idle");
     hand_over(&mut cluster, 4, PositionReason::Committed);
     let counts = cluster.counts();
-    // Two events of joining, the plan, the state, the partition given, the position: each event is a millisecond after the last.
+    // Six events occur one millisecond apart: two joins, the assignment, the state change, the handover and the position update.
     assert_eq!(counts.partition_idle_us, 6_000);
     assert_eq!(counts.partition_idle_eager_us, 6_000);
     cluster.push(SECOND, ClientFact::PositionSet { partition: ORDERS, offset: Offset(4), epoch: None, why: PositionReason::Seek });
@@ -312,7 +312,7 @@ fn records_fetched_before_a_cut_and_polled_after_are_no_going_on() {
     assert!(cluster.violated().contains(&"no-poll-skip"), "{:?}", cluster.violated());
 }
 
-/// Nothing happens for the time in which the cluster must converge, and longer.
+/// Leaves the cluster idle for longer than its convergence deadline.
 fn rest(cluster: &mut Cluster) {
     cluster.process(&cluster.committed_from(0));
     cluster.wait(Duration::from_secs(16));
@@ -320,7 +320,7 @@ fn rest(cluster: &mut Cluster) {
     assert!(cluster.violated().is_empty(), "{:?}", cluster.violated());
 }
 
-/// Another rebalance, after which the group is as before.
+/// Runs another rebalance that leaves the group unchanged.
 fn go_round(cluster: &mut Cluster, generation: i32) {
     cluster.change_group(GroupState::PreparingRebalance, generation - 1);
     cluster.plan(CONSUMER, generation);
@@ -363,7 +363,7 @@ fn who_lives_and_wants_to_be_a_member_is_one_in_the_end() {
 }
 
 impl Cluster {
-    /// A reader asks a broker for the end of the partition, and goes there.
+    /// Makes a consumer request the partition's end offset from a broker and seek to it.
     fn ask_for_end(&mut self, reader: ProcessId, broker: u16, end: u64) {
         let message = |is_response| MessageFacts {
             api: ApiKey::ListOffsets,
@@ -382,7 +382,7 @@ impl Cluster {
     }
 }
 
-/// A new leader that does not know yet how far the one before had committed has to say so (KIP-207).
+/// A new leader that does not know the previous high watermark yet must return an error instead of a lower offset (KIP-207).
 #[test]
 fn the_end_that_readers_are_told_never_goes_back() {
     let mut cluster = cluster();

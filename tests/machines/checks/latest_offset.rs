@@ -1,4 +1,4 @@
-//! The ends of a partition that readers are told, in a history written by hand.
+//! Tests the check on the end offsets that consumers receive, using a handwritten history.
 
 use super::testing::{Cluster, ORDERS, b, named};
 use tribunal::check::{Promises, Status};
@@ -7,7 +7,7 @@ use tribunal::ids::{CorrelationId, Offset, ProcessId};
 
 const OTHER: ProcessId = ProcessId::Client(77);
 
-/// One consumer has read four records. Another one asks for the end, and is told `end`.
+/// Returns the check's status after one consumer has read four records and another receives `end` as the end offset.
 fn told(end: u64, is_committed: bool) -> Status {
     let mut cluster = Cluster::new();
     cluster.produce(4, Acks::All);

@@ -1,4 +1,4 @@
-//! The checks on events written by hand: each claim holds in a sound run, and is violated where an anomaly breaks it.
+//! Tests the checks on handwritten events. Each check must pass on a valid history and fail on a matching anomaly.
 
 mod anomalies;
 mod disk;

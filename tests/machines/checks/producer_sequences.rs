@@ -1,4 +1,4 @@
-//! The sequences of an idempotent producer in a log written by hand.
+//! Tests the check on an idempotent producer's sequence numbers, using a handwritten log.
 
 use std::sync::Arc;
 
@@ -7,7 +7,8 @@ use tribunal::check::{Promises, Status};
 use tribunal::event::{BatchFacts, LogFact, ProducerFacts};
 use tribunal::ids::{Digest, LeaderEpoch, PartitionIndex, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
-/// The result after a leader appended these batches of one producer, given as epoch, first sequence and number of records.
+/// Returns the check's status after the leader appends one producer's batches, each given as epoch, first sequence number and
+/// record count.
 fn judged(batches: &[(u16, u32, u64)]) -> Status {
     let mut cluster = Cluster::new();
     let mut base = 0;
@@ -31,7 +32,7 @@ fn a_gap_a_repetition_and_an_old_epoch_are_found() {
     assert_eq!(judged(&[(1, 0, 1), (0, 0, 1)]), Status::Violated);
 }
 
-/// The result after one batch with this first sequence, which no batch of its producer precedes.
+/// Returns the check's status after a producer's first batch, which starts at sequence number `first`.
 fn begun(before: Option<LogFact>, first: u32) -> Status {
     let mut cluster = Cluster::new();
     if let Some(fact) = before {

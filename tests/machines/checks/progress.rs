@@ -1,4 +1,4 @@
-//! Progress that is counted although it is outdated, and progress that does not come.
+//! Tests the detection of progress that is based on stale state, and of missing progress.
 
 use super::testing::{CONSUMER, Cluster, ORDERS, b, named, set};
 use tribunal::check::{Promises, Status};

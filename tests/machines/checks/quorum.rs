@@ -1,5 +1,5 @@
-//! The claims about the metadata quorum, eligible leader replicas and disks: situations that break each of them, and similar ones
-//! that do not.
+//! Tests the checks for the metadata quorum, eligible leader replicas and disks, using histories that violate each check and
+//! similar histories that do not.
 
 use std::sync::Arc;
 
@@ -28,7 +28,7 @@ fn with_variants(change: impl FnOnce(&mut Variants)) -> Promises {
     promises
 }
 
-/// The controller commits this ISR and these eligible leaders.
+/// Makes the controller commit the given ISR and eligible leader replicas.
 fn change_candidates(cluster: &mut Cluster, leader: Option<u16>, isr: &[u16], elr: &[u16]) {
     cluster.partition_epoch += 1;
     cluster.isr = isr.to_vec();
@@ -47,7 +47,7 @@ fn quorum_state() -> FilePath {
     FilePath::root(FileName::QuorumState)
 }
 
-/// K5: records that k1 and k2 committed are lost when k1 restarts with an empty disk and elects k3, which does not have them.
+/// K5: records that k1 and k2 committed are lost when k1 restarts with an empty disk and votes for k3, which lacks them.
 fn wipe_a_voter_and_elect_who_has_it_not() -> Cluster {
     let mut cluster = Cluster::new();
     let epoch = LeaderEpoch(1);
@@ -86,8 +86,8 @@ fn a_quorum_leader_without_the_committed_is_found_and_its_verdict_names_the_rule
     }
 }
 
-/// A broker's copy is not a voter's: it may have fetched records that are never committed, and truncates them. Committed records
-/// are never truncated.
+/// Unlike a voter, a broker may fetch metadata records that are never committed and later truncate them. Committed records are
+/// never truncated.
 #[test]
 fn an_uncommitted_decision_may_be_cut_and_a_committed_one_not() {
     let mut cluster = Cluster::new();
@@ -186,7 +186,7 @@ fn a_repeated_version_changes_nothing_and_must_not_differ() {
     assert_eq!(cluster.violated(), ["epochs-monotone"]);
 }
 
-/// R9: the proposal was made for an earlier incarnation.
+/// R9: the ISR proposal refers to an earlier incarnation of the broker.
 #[test]
 fn a_proposal_for_a_former_life_is_stale_even_if_it_is_committed() {
     let mut cluster = Cluster::new();
@@ -254,7 +254,8 @@ fn an_eligible_leader_whose_disk_lost_it_does_not_count_until_the_controller_let
     assert_eq!(cluster.violated(), ["committed-kept", "strong-isr"]);
 }
 
-/// All three had an unclean shutdown, and the last known leader leads again, with an empty disk: KIP-966 promises nothing here.
+/// All three brokers shut down uncleanly, and the last known leader returns with an empty disk. KIP-966 makes no guarantee in this
+/// case.
 #[test]
 fn what_no_eligible_replica_is_left_of_is_not_promised_and_what_comes_after_is() {
     let mut cluster = Cluster::new();

@@ -1,4 +1,4 @@
-//! Every check finds its own anomaly, by its name, and none in a valid history.
+//! Tests that every check detects its own anomaly and that no check fails on a valid history.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use tribunal::event::{Acks, CleaningReason, ClientFact, LogFact, ReplicaFact, Se
 use tribunal::ids::{Digest, Offset, PartitionIndex, ProcessId, SendId, TopicPartition};
 use tribunal::time::{Duration, Timestamp};
 
-/// A history with a bit of everything.
+/// Builds a valid history that exercises many features.
 pub(super) fn weather() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.begin_group();
@@ -34,7 +34,7 @@ pub(super) fn weather() -> Cluster {
     cluster
 }
 
-/// These are exercised elsewhere: by whole scenarios in `tests/runs/broken_rules.rs`, or beside the check.
+/// The checks that are tested elsewhere, either by full scenarios in `tests/runs/broken_rules.rs` or in dedicated tests.
 const TESTED_ELSEWHERE: &[&str] = &[
     "fetched-offset",
     "latest-offset",
@@ -205,8 +205,8 @@ fn the_verdict_of_a_lost_acknowledgement_tells_its_story_in_twelve_lines() {
     assert_eq!(verdict.to_string(), expected);
 }
 
-/// Found by the storm at seed 0x2a3: b2 acknowledged, lost its disk and was fenced; b1, cut off from the controller, commits
-/// late and still counts on it.
+/// Regression test for seed 0x2a3 of `storm`. Broker b2 replicated a record, lost its disk and was fenced. The leader b1, which is
+/// partitioned from the controller, commits late and still counts b2's replica.
 #[test]
 fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
     let mut cluster = weather();
@@ -231,8 +231,8 @@ fn a_leader_may_count_on_a_copy_whose_loss_only_the_controller_knows_of() {
     assert_eq!(cluster.violated(), ["ack-on-min-isr"], "a leader that knows may not");
 }
 
-/// Found by chaos/compaction at seed 0x1d3: a leader was paused, and when it learns that its follower has the record, retention has
-/// deleted it there under the next leader.
+/// Regression test for seed 0x1d3 of chaos/compaction. A leader was paused, and by the time it learns that its follower has the
+/// record, retention has already deleted the record from that follower under the next leader.
 #[test]
 fn a_leader_may_count_on_a_copy_that_was_committed_and_is_below_the_log_start_by_now() {
     let mut cluster = weather();
@@ -256,7 +256,8 @@ fn a_leader_may_count_on_a_copy_that_was_committed_and_is_below_the_log_start_by
     assert!(uncommitted.violated().contains(&"ack-on-min-isr"), "an uncommitted record must not be deleted");
 }
 
-/// An idempotent producer sends a batch again. The leader recognises it, though compaction has removed its records.
+/// An idempotent producer retries a batch. The leader recognizes the duplicate even though compaction has removed the batch's
+/// records.
 #[test]
 fn an_answer_for_records_that_were_cleaned_counts_the_copies_that_had_them() {
     let mut cluster = weather();
@@ -279,7 +280,8 @@ fn an_answer_for_records_that_were_cleaned_counts_the_copies_that_had_them() {
     assert!(alone.violated().contains(&"ack-on-min-isr"));
 }
 
-/// Found by a storm with min.insync.replicas=1: b3 led e1 and never learned that b2 led e2; the controller went on to e3.
+/// Regression test from a chaos run with min.insync.replicas=1. Broker b3 led e1 and never learned that b2 led e2, while the
+/// controller moved on to e3.
 #[test]
 fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
     let mut cluster = weather();
@@ -301,7 +303,7 @@ fn who_leads_an_epoch_long_past_is_not_who_leads_by_now() {
     assert_eq!(cluster.violated(), NOTHING);
 }
 
-/// A leader that shows records above the high watermark shows records that may be lost.
+/// A leader that exposes records above the high watermark exposes records that may later be lost.
 #[test]
 fn what_was_read_must_not_be_taken_back() {
     let mut cluster = weather();
@@ -314,7 +316,7 @@ fn what_was_read_must_not_be_taken_back() {
     assert_eq!(cluster.violated(), ["committed-kept", "leader-completeness"]);
 }
 
-/// A truncation is reported before it is done, so a crash in between leaves the reported records; and nothing else.
+/// A truncation is reported before it is executed, so a crash in between may preserve the reported records, but no others.
 #[test]
 fn a_reported_truncation_may_never_have_happened() {
     let mut cluster = weather();
@@ -334,7 +336,7 @@ fn a_reported_truncation_may_never_have_happened() {
     assert_eq!(other.violated(), ["recovery-prefix"]);
 }
 
-/// acks=1: the first record was acknowledged, lost with its leader, and the second took its offset.
+/// With acks=1, the first record was acknowledged and then lost with its leader, and the second record reused its offset.
 #[test]
 fn a_lost_record_gives_its_offset_up_to_the_next_of_its_producer() {
     let mut cluster = Cluster::new();
@@ -345,7 +347,7 @@ fn a_lost_record_gives_its_offset_up_to_the_next_of_its_producer() {
     assert_eq!(named(&order, "offset-order").status, Status::Ok);
 }
 
-/// A record that was sent once may be read at one offset, and at a second only if it was sent again.
+/// A record may appear at a second offset only if the producer resent it.
 #[test]
 fn what_was_sent_once_is_read_at_one_offset() {
     let mut cluster = Cluster::new();
@@ -408,17 +410,17 @@ fn the_sends_of_all_producers_to_the_busiest_partition_are_counted() {
     assert_eq!((counts.sends, counts.busiest_partition_sends), (5, 3));
 }
 
-/// Not promised: a late consumer may miss a tombstone, in a valid history too; and records that another anomaly makes it miss may
-/// be the latest of their keys or not.
+/// A check that Kafka does not guarantee. A slow consumer may miss a tombstone even in a valid history, and the records that
+/// another anomaly makes it miss may or may not be the latest for their keys.
 const TOO_LATE: &str = "reader-up-to-date";
 
-/// The claims of these that always hold in a history without faults of its own.
+/// Filters `names` down to the checks that always pass on a valid history.
 pub(super) fn promised(names: &[&'static str]) -> Vec<&'static str> {
     names.iter().copied().filter(|name| *name != TOO_LATE).collect()
 }
 
-/// An idempotent producer sends a batch again in a new epoch, and a broker cannot know the first attempt (KIP-360). That excuses a second
-/// copy only after it has given up another record; or if the first copy is deleted.
+/// If an idempotent producer retries a batch in a new epoch, the broker cannot detect the duplicate (KIP-360). Such a duplicate is
+/// excused only if another send has expired first or if the first copy was deleted.
 #[test]
 fn a_second_copy_needs_a_reason() {
     let copies = |gives_up: bool, is_deleted: bool| {

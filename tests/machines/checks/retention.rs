@@ -1,4 +1,4 @@
-//! What retention may delete, what it may not, and what it must.
+//! Tests which segments retention may delete, must keep, and must delete.
 
 use std::sync::Arc;
 
@@ -12,12 +12,12 @@ use tribunal::time::Duration;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
-/// A value of one of three keys.
+/// Returns the digest of a value for one of three keys.
 fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
 
-/// A leader with segments of one batch each, the first of which expires.
+/// Builds a leader whose segments hold one batch each, and whose first segment expires.
 fn segments() -> Cluster {
     let mut cluster = Cluster::new();
     for number in 1..=4 {
@@ -32,7 +32,7 @@ fn configure(cluster: &mut Cluster, key: &str, value: &str) {
     cluster.push(k(1), ControllerFact::ConfigChanged { change: Arc::new(change) });
 }
 
-/// Every broker applies more of the metadata than was committed before.
+/// Makes every broker apply metadata beyond the previously committed offset.
 fn catch_up(cluster: &mut Cluster) {
     let end = cluster.metadata_end.plus(1);
     cluster.metadata_end = end;
@@ -120,7 +120,7 @@ fn a_clock_that_jumped_deletes_young_records_which_is_reported_and_no_violation(
     assert_eq!(other.violated(), ["retention-contract"], "it is b1's clock that jumped");
 }
 
-/// Time goes on, and something happens now and then.
+/// Advances time while emitting occasional events.
 fn idle(cluster: &mut Cluster, hours: u64) {
     idle_minutes(cluster, hours * 60);
 }
@@ -154,7 +154,7 @@ fn a_due_segment_does_not_outlive_two_looks() {
     assert!(!dead.violated().contains(&"retention-contract"));
 }
 
-/// Found by chaos/compaction at seed 0x516: the last segment was due, and then grew beyond the high watermark.
+/// Regression test for seed 0x516 of chaos/compaction. The last segment was due for deletion and then grew past the high watermark.
 #[test]
 fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
     let mut cluster = Cluster::new();
@@ -177,7 +177,8 @@ fn a_segment_that_grows_beyond_the_high_watermark_is_not_due() {
     assert!(cluster.violated().contains(&"retention-contract"));
 }
 
-/// Found by chaos/compaction at seeds 0x0 and 0x52: a broker waited for its disk, and after a restart for the controller.
+/// Regression test for seeds 0x0 and 0x52 of chaos/compaction. A broker was waiting for its disk and, after a restart, for the
+/// controller.
 #[test]
 fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
     let mut cluster = segments();
@@ -210,8 +211,8 @@ fn who_waits_for_a_disk_or_has_not_heard_of_its_replicas_owes_nothing() {
     assert!(restarted.violated().contains(&"retention-contract"));
 }
 
-/// Found by chaos/compaction at seed 0xa75: the segments of a fenced log were forgotten, and the oldest was taken to begin with
-/// what was written next.
+/// Regression test for seed 0xa75 of chaos/compaction. The check forgot a fenced log's segments and assumed that the oldest segment
+/// started at the next write.
 #[test]
 fn a_log_that_was_fenced_begins_where_it_began() {
     let mut cluster = Cluster::new();

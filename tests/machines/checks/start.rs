@@ -1,4 +1,4 @@
-//! Records below the log start, which no longer count.
+//! Tests that the checks ignore records below the log start offset.
 
 use super::testing::{Cluster, NOTHING, ORDERS, b};
 use tribunal::event::{LogFact, ReplicaFact};
@@ -8,8 +8,8 @@ fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
 
-/// Found by chaos/compaction at seed 0x2: b3 has a record at offset 2 that was never committed, and the leader, whose log starts
-/// behind it by now, has no epoch that shows the difference.
+/// Builds the history from seed 0x2 of chaos/compaction. Broker b3 has an uncommitted record at offset 2. The leader's log now
+/// starts after that offset, so the leader has no epoch that reveals the divergence.
 fn parted_at_two() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1)]);
@@ -54,7 +54,7 @@ fn a_follower_that_differs_below_its_leaders_log_start_lets_go_of_that() {
     begin_at(&mut cluster, 3, 3);
     join(&mut cluster);
     cluster.store(&[value(1, 6)]);
-    // Its log start had no checkpoint yet, so the deleted records are back (seed 0x2f6).
+    // The log start offset had not been checkpointed yet, so the deleted records reappear (seed 0x2f6).
     cluster.crash(3);
     cluster.restart(3);
     cluster.recover(3, 5);
@@ -82,7 +82,7 @@ fn it_is_the_leaders_log_start_that_counts_and_nobody_elses() {
     assert_eq!(cluster.violated(), ["log-matching"], "b2, which b3 follows, has that offset");
 }
 
-/// Found by chaos/compaction at seed 0x14b5: the leader's log start moved again before its answer arrived.
+/// Regression test for seed 0x14b5 of chaos/compaction. The leader's log start offset advanced again before its response arrived.
 #[test]
 fn a_follower_that_ends_before_its_leaders_log_start_lets_go_of_all() {
     let mut cluster = parted_at_two();
@@ -92,7 +92,7 @@ fn a_follower_that_ends_before_its_leaders_log_start_lets_go_of_all() {
     assert_eq!(cluster.violated(), NOTHING);
 }
 
-/// Found by chaos/compaction at seed 0xf4: a full disk kept b3 from starting its log again.
+/// Regression test for seed 0xf4 of chaos/compaction. A full disk prevented b3 from recreating its log.
 #[test]
 fn an_empty_log_may_come_back_empty_anywhere() {
     let mut cluster = Cluster::new();

@@ -1,4 +1,4 @@
-//! What the cleaner may remove, and what logs with gaps hold.
+//! Tests which records the cleaner may remove, and how the checks treat logs with gaps.
 
 use std::sync::Arc;
 
@@ -8,7 +8,7 @@ use tribunal::event::{CleaningReason, ClientFact, LogFact, PositionReason, Repli
 use tribunal::ids::{BrokerId, Digest, LeaderEpoch, Offset};
 use tribunal::time::Duration;
 
-/// A value of one of three keys.
+/// Returns the digest of a value for one of three keys.
 fn value(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, false)
 }
@@ -17,7 +17,7 @@ fn tombstone(key: u64, number: u64) -> Digest {
     Cluster::digest_of(key, number, true)
 }
 
-/// Four records, one batch each; offsets 0 and 1 are of one key, 2 and 3 of others.
+/// Builds a log with four single-record batches. Offsets 0 and 1 share a key, and offsets 2 and 3 have other keys.
 fn stored() -> Cluster {
     let mut cluster = Cluster::new();
     for digest in [value(0, 1), value(0, 2), value(1, 3), value(2, 4)] {
@@ -30,7 +30,8 @@ fn superseded(offsets: &[u64]) -> Vec<(u64, CleaningReason)> {
     offsets.iter().map(|offset| (*offset, CleaningReason::Superseded)).collect()
 }
 
-/// The first batch has three records of one key and one of another, of which the cleaner leaves two; the first is replaced.
+/// Builds a cleaned log whose first batch had three records for one key and one for another. The cleaner removes the superseded
+/// records and keeps two.
 fn cleaned() -> Cluster {
     let mut cluster = Cluster::new();
     cluster.store(&[value(0, 1), value(0, 2), value(1, 3), value(0, 4)]);
@@ -39,7 +40,7 @@ fn cleaned() -> Cluster {
     cluster
 }
 
-/// b3 comes into the ISR again.
+/// Adds b3 back to the ISR.
 fn join(cluster: &mut Cluster) {
     cluster.propose(3);
     cluster.isr = vec![1, 2, 3];
@@ -64,7 +65,7 @@ fn a_copy_of_a_cleaned_log_holds_what_was_cleaned_away() {
     cluster.wait(Duration::from_secs(20));
     cluster.finish();
     assert_eq!(cluster.violated(), NOTHING);
-    // Offset 3 is still there, and a log that skips it lacks it.
+    // Offset 3 still exists, so a log that skips it is missing a record.
     let batch = Cluster::batch(4, epoch, &[value(1, 5)]);
     broken.begin_epoch(3, epoch);
     broken.push(b(3), LogFact::RecordsReplicated { partition: ORDERS, from: BrokerId(1), batch });
@@ -74,7 +75,7 @@ fn a_copy_of_a_cleaned_log_holds_what_was_cleaned_away() {
     assert_eq!(broken.violated(), ["log-matching"]);
 }
 
-/// The cleaner keeps a batch's first and last offset, whatever it takes out of it.
+/// The cleaner preserves a batch's first and last offset, whichever records it removes.
 #[test]
 fn what_is_missing_inside_a_batch_is_held_if_it_was_cleaned_away() {
     let mut cluster = cleaned();
@@ -113,7 +114,8 @@ fn a_log_comes_back_without_what_its_cleaner_dropped_and_with_all_else() {
     assert_eq!(lacking.violated(), ["recovery-prefix"], "offset 3 was not cleaned away");
 }
 
-/// Found by chaos/compaction at seed 0x1551: a truncation is reported before it is done, and the disk refused it.
+/// Regression test for seed 0x1551 of chaos/compaction. A truncation was reported before it was executed, and then the disk
+/// operation failed.
 #[test]
 fn what_was_cleaned_before_a_cut_that_was_never_made_may_be_missing() {
     let mut cluster = cleaned();
@@ -130,7 +132,7 @@ fn what_was_cleaned_before_a_cut_that_was_never_made_may_be_missing() {
     assert!(lacking.violated().contains(&"recovery-prefix"));
 }
 
-/// The process dies before it reports the cleaning, and the next start completes the swap.
+/// The process crashes before it reports the cleaning, and the next startup completes the segment swap.
 #[test]
 fn a_cleaning_that_is_completed_by_the_next_start_is_judged_then() {
     let mut cluster = stored();
@@ -189,7 +191,7 @@ fn only_what_is_committed_supersedes() {
     assert_eq!(cluster.violated(), ["compaction-contract"], "b3 has not the newer one");
 }
 
-/// A tombstone and what it deletes.
+/// Builds a log with a value and the tombstone that deletes it.
 fn deleted() -> Cluster {
     let mut cluster = Cluster::new();
     for digest in [value(0, 1), tombstone(0, 2), value(1, 3), value(2, 4)] {
@@ -198,7 +200,7 @@ fn deleted() -> Cluster {
     cluster
 }
 
-/// Both cleaners take the value, and give the tombstone its horizon.
+/// Makes a broker's cleaner remove the value and set the tombstone's delete horizon.
 fn begin_horizon(cluster: &mut Cluster, broker: u16, given: Duration) {
     cluster.push(b(broker), LogFact::CleaningStarted { partition: ORDERS, first_dirty: Offset(0), end: Offset(3) });
     let horizon = cluster.wall().plus(given);
@@ -229,7 +231,7 @@ fn a_tombstone_is_there_until_its_horizon() {
     assert_eq!(left.violated(), ["compaction-contract"], "the value is still there");
 }
 
-/// The old rule: the batch says nothing, and the time counts from the first cleaning.
+/// Under the old rule, the batch has no delete horizon, so the retention time starts at the first cleaning.
 #[test]
 fn a_tombstone_without_a_horizon_goes_by_when_it_was_first_cleaned() {
     let mut cluster = deleted();
@@ -244,7 +246,7 @@ fn a_tombstone_without_a_horizon_goes_by_when_it_was_first_cleaned() {
     }
 }
 
-/// Museum S10: b3 is away while the tombstone comes and is cleaned away, fetches from its end and never sees it.
+/// Museum S10: b3 is offline while a tombstone is written and removed, so it resumes from its log end and never sees the tombstone.
 #[test]
 fn a_leader_in_whose_log_a_deleted_key_lives_again_is_found() {
     let mut cluster = Cluster::new();

@@ -1,7 +1,7 @@
-//! A small cluster that emits the events of a correct one, for the histories of tests.
+//! A small fake cluster that emits the events of a correct cluster, for building test histories.
 //!
-//! One partition, `orders-0`, on b1, b2 and b3; a producer p1, a consumer c1. Every method is valid behaviour; tests make anomalies
-//! by pushing facts.
+//! The cluster has one partition, `orders-0`, on b1, b2 and b3, as well as a producer p1 and a consumer c1. Every method produces
+//! valid behavior, and tests create anomalies by pushing events directly.
 
 mod lives;
 
@@ -25,38 +25,38 @@ use tribunal::time::{Duration, Instant, Timestamp, Trail};
 pub(super) const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 pub(super) const PRODUCER: ProcessId = ProcessId::Client(1);
 pub(super) const CONSUMER: ProcessId = ProcessId::Client(2);
-/// Another consumer, without partitions.
+/// A second consumer, which starts without partitions.
 pub(super) const SECOND: ProcessId = ProcessId::Client(3);
 
-/// A broker as a process.
+/// Returns a broker's process ID.
 pub(super) fn b(number: u16) -> ProcessId {
     ProcessId::Broker(BrokerId(number))
 }
 
-/// A controller as a process.
+/// Returns a controller's process ID.
 pub(super) fn k(number: u16) -> ProcessId {
     ProcessId::Controller(number)
 }
 
-/// A voter by its number and the incarnation that formatted its disk.
+/// Returns the voter key for a controller and the incarnation that formatted its disk.
 pub(super) fn voter(number: u16, directory: u32) -> VoterKey {
     VoterKey { voter: k(number), directory: Some(DirectoryId(directory)) }
 }
 
-/// A set of brokers.
+/// Builds a broker set from broker IDs.
 pub(super) fn set(numbers: &[u16]) -> BrokerSet {
     numbers.iter().map(|number| BrokerId(*number)).collect()
 }
 
-/// No check of [`Cluster::violated`].
+/// The result of [`Cluster::violated`] when no check is violated.
 pub(super) const NOTHING: [&str; 0] = [];
 
-/// The row of a claim.
+/// Returns the result of the named check.
 pub(super) fn named<'a>(results: &'a [CheckResult], name: &str) -> &'a CheckResult {
     results.iter().find(|result| result.name == name).expect("every claim has a line in the table")
 }
 
-/// The first segment of a log.
+/// Returns the path of a log's first segment.
 pub(super) fn segment(partition: TopicPartition) -> FilePath {
     FilePath::log(partition, FileName::Segment(Offset(0)))
 }
@@ -68,7 +68,7 @@ pub(super) struct Sent {
     pub(super) digest: Digest,
 }
 
-/// The history so far, and the state after it.
+/// The history so far and the resulting cluster state.
 #[derive(Clone, Debug)]
 pub(super) struct Cluster {
     pub(super) events: Vec<Event>,
@@ -80,7 +80,7 @@ pub(super) struct Cluster {
     pub(super) partition_epoch: u32,
     epochs: [Vec<(LeaderEpoch, Offset)>; 3],
     pub(super) metadata_end: Offset,
-    /// Offsets that cleaners removed.
+    /// The offsets that the cleaners have removed.
     pub(super) shelf: Cleanings,
     lives: [u32; 3],
     sends: u32,
@@ -89,7 +89,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Three brokers, b1 leading in epoch 0.
+    /// Creates three brokers, with b1 as the leader in epoch 0.
     pub(super) fn new() -> Self {
         let mut cluster = Self {
             events: Vec::new(),
@@ -143,7 +143,7 @@ impl Cluster {
         step
     }
 
-    /// A fact from the same turn as the event before it.
+    /// Appends an event in the same turn as the previous event.
     pub(super) fn push_at_once(&mut self, process: ProcessId, fact: impl Into<Fact>) {
         let at = self.now;
         self.push(process, fact);
@@ -152,7 +152,7 @@ impl Cluster {
         }
     }
 
-    /// The counts so far.
+    /// Returns the counters for the history so far.
     pub(super) fn counts(&self) -> Counts {
         *self.observed(Promises::default()).counts()
     }
@@ -161,7 +161,7 @@ impl Cluster {
         self.now = self.now.plus(span);
     }
 
-    /// An application gives p1 a new record.
+    /// Makes the application pass a new record to p1.
     pub(super) fn invoke(&mut self, acks: Acks) -> Sent {
         self.sends += 1;
         let (send, digest) = (SendId(self.sends), Digest(u64::from(self.sends).wrapping_mul(0x9E37_79B9_97F4_A7C5)));
@@ -171,7 +171,7 @@ impl Cluster {
         Sent { send, digest }
     }
 
-    /// The batch that `broker` would append next.
+    /// Builds a batch with the given base offset, leader epoch and records.
     pub(super) fn batch(base: u64, epoch: LeaderEpoch, digests: &[Digest]) -> Arc<BatchFacts> {
         let records: Vec<RecordFacts> = (base..)
             .zip(digests)
@@ -191,7 +191,7 @@ impl Cluster {
         self.log(broker).len() as u64
     }
 
-    /// The leader writes records. Returns the first offset.
+    /// Appends records on the leader and returns the first offset.
     pub(super) fn append(&mut self, digests: &[Digest]) -> u64 {
         let (leader, epoch) = (self.leader, self.epoch);
         let base = self.end(leader);
@@ -202,7 +202,7 @@ impl Cluster {
         base
     }
 
-    /// A follower appends everything that the leader has and it does not, one batch a record.
+    /// Makes a follower append all records that it is missing, one record per batch.
     pub(super) fn replicate(&mut self, follower: u16) {
         let (leader, from) = (self.leader, self.end(follower));
         let missing: Vec<_> = self.log(leader).iter().skip(usize::try_from(from).expect("small")).copied().collect();
@@ -217,14 +217,14 @@ impl Cluster {
         }
     }
 
-    /// The whole ISR appends everything that the leader has.
+    /// Makes every ISR member catch up with the leader.
     pub(super) fn replicate_all(&mut self) {
         for member in self.isr.clone() {
             self.replicate(member);
         }
     }
 
-    /// The leader raises its high watermark to `new`.
+    /// Advances the leader's high watermark to `new`.
     pub(super) fn advance(&mut self, new: u64) {
         let (old, epoch) = (Offset(self.high_watermark), self.epoch);
         let fact = ReplicaFact::HighWatermarkAdvanced { partition: ORDERS, old, new: Offset(new), epoch };
@@ -244,7 +244,7 @@ impl Cluster {
         self.push(b(self.leader), fact);
     }
 
-    /// p1 sends `count` records, the whole ISR appends them, and they are acknowledged.
+    /// Sends `count` records from p1, replicates them to the whole ISR, and acknowledges them.
     pub(super) fn produce(&mut self, count: usize, acks: Acks) {
         let sent: Vec<_> = (0..count).map(|_| self.invoke(acks)).collect();
         let digests: Vec<Digest> = sent.iter().map(|sent| sent.digest).collect();
@@ -264,7 +264,7 @@ impl Cluster {
         }
     }
 
-    /// c1 reads all that is committed.
+    /// Makes c1 consume all committed records.
     pub(super) fn poll(&mut self) {
         let end = usize::try_from(self.high_watermark).expect("small");
         let from = usize::try_from(self.position).expect("small");
@@ -285,7 +285,7 @@ impl Cluster {
         self.push(CONSUMER, ClientFact::PollReturned { poll: Arc::new(poll) });
     }
 
-    /// A replica's first record of an epoch follows.
+    /// Records the start of a new leader epoch on a replica.
     pub(super) fn begin_epoch(&mut self, broker: u16, epoch: LeaderEpoch) {
         let start = Offset(self.end(broker));
         let epochs = self.epochs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3");
@@ -295,7 +295,7 @@ impl Cluster {
         }
     }
 
-    /// A broker's epoch cache, truncated to its log end.
+    /// Returns a broker's leader epoch cache, truncated to its log end.
     pub(super) fn epochs_of(&mut self, broker: u16) -> Vec<(LeaderEpoch, Offset)> {
         let end = Offset(self.end(broker));
         let epochs = self.epochs.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3");
@@ -303,7 +303,7 @@ impl Cluster {
         epochs.clone()
     }
 
-    /// The leader leads and the rest of the ISR follow.
+    /// Makes the leader take its role and the other ISR members follow it.
     pub(super) fn take_roles(&mut self) {
         self.high_watermark = self.high_watermark.min(self.end(self.leader));
         let (leader, epoch, high_watermark) = (self.leader, self.epoch, Offset(self.high_watermark));
@@ -315,7 +315,7 @@ impl Cluster {
         }
     }
 
-    /// A broker follows the leader, truncates what the leader does not have, and learns the high watermark.
+    /// Makes a broker follow the leader, truncate any divergent records, and learn the high watermark.
     pub(super) fn follow(&mut self, follower: u16) {
         let (leader, epoch) = (self.leader, self.epoch);
         let (end, high_watermark) = (Offset(self.end(follower)), Offset(self.end(follower).min(self.high_watermark)));
@@ -336,7 +336,7 @@ impl Cluster {
         self.push(b(broker), LogFact::LogTruncated { partition: ORDERS, from, to: Offset(to), why })
     }
 
-    /// Another member of the ISR leads from now on.
+    /// Elects another ISR member as leader.
     pub(super) fn elect(&mut self, leader: u16) {
         self.leader = leader;
         self.epoch = self.epoch.next();
@@ -348,7 +348,7 @@ impl Cluster {
         self.push(ProcessId::World, WorldFact::RunEnded { turns: 0 });
     }
 
-    /// The table of checks.
+    /// Runs all checks and returns their results.
     pub(super) fn judge(&self, mut promises: Promises) -> Vec<CheckResult> {
         for consumer in [CONSUMER, SECOND] {
             let all = Processing { group: 0, at_least_once: true, at_most_once: true };
@@ -357,14 +357,14 @@ impl Cluster {
         self.observed(promises).finish()
     }
 
-    /// The checks after the whole history.
+    /// Returns the checks after they have observed the whole history.
     fn observed(&self, promises: Promises) -> Checks {
         let mut checks = Checks::new(promises);
         self.events.iter().for_each(|event| checks.observe(event));
         checks
     }
 
-    /// The names of the violated checks, in the order of the table.
+    /// Returns the names of the violated checks, in table order.
     pub(super) fn violated(&self) -> Vec<&'static str> {
         let results = self.judge(Promises::default());
         results.iter().filter(|result| result.status == Status::Violated).map(|result| result.name).collect()

@@ -1,4 +1,4 @@
-//! The controller's decisions in the small cluster of [`super::testing`], the leader's reactions, and lookups.
+//! Controller decisions, leader reactions and index lookups for the fake cluster in [`super::testing`].
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tribunal::event::{ControllerFact, IndexProbe, LogFact, PartitionFacts, Repli
 use tribunal::ids::{BrokerEpoch, BrokerId, Incarnation, Offset, PartitionEpoch, ProcessId};
 
 impl Cluster {
-    /// The controller commits the present ISR with this leader.
+    /// Makes the controller commit the current ISR with the given leader.
     pub(super) fn change_partition(&mut self, leader: Option<u16>) {
         self.partition_epoch += 1;
         let now = PartitionFacts {
@@ -20,27 +20,27 @@ impl Cluster {
         self.push(ProcessId::Controller(1), ControllerFact::PartitionChanged { partition: ORDERS, now: Arc::new(now) });
     }
 
-    /// The controller commits the present ISR, and the leader adopts it.
+    /// Makes the controller commit the current ISR and the leader adopt it.
     pub(super) fn change_isr(&mut self) {
         self.change_partition(Some(self.leader));
         self.adopt_isr();
     }
 
-    /// The leader adopts the present ISR.
+    /// Makes the leader adopt the current ISR.
     pub(super) fn adopt_isr(&mut self) {
         let (isr, partition_epoch, epoch) = (set(&self.isr), PartitionEpoch(self.partition_epoch), self.epoch);
         let fact = ReplicaFact::IsrAdopted { partition: ORDERS, isr, maximal: isr, partition_epoch, epoch };
         self.push(b(self.leader), fact);
     }
 
-    /// The leader proposes an ISR with this broker in it.
+    /// Makes the leader propose adding a broker to the ISR.
     pub(super) fn propose(&mut self, broker: u16) {
         let isr = set(&self.isr).with(BrokerId(broker));
         let partition_epoch = PartitionEpoch(self.partition_epoch);
         self.push(b(self.leader), ReplicaFact::IsrProposed { partition: ORDERS, isr, maximal: isr, partition_epoch });
     }
 
-    /// A broker registers with the controller, which unfences it.
+    /// Registers a broker with the controller, which then unfences the broker.
     pub(super) fn register(&mut self, broker: u16, epoch: u64) {
         let incarnation = Incarnation(self.life(broker));
         let (id, epoch) = (BrokerId(broker), BrokerEpoch(epoch));
@@ -48,12 +48,12 @@ impl Cluster {
         self.push(k(1), ControllerFact::BrokerUnfenced { broker: id, epoch });
     }
 
-    /// The broker epoch of its present incarnation.
+    /// Returns the broker epoch of a broker's current incarnation.
     pub(super) fn registration(&self, broker: u16) -> BrokerEpoch {
         BrokerEpoch(u64::from(broker) + 10 * u64::from(self.life(broker) - 1))
     }
 
-    /// A broker looks up an offset by index and by scan.
+    /// Makes a broker look up an offset both through the index and by scanning.
     pub(super) fn probe(&mut self, broker: u16, indexed: u64, scanned: u64) {
         let (indexed, scanned) = (Some(Offset(indexed)), Some(Offset(scanned)));
         let probe = IndexProbe { partition: ORDERS, base: Offset(0), offset: Offset(2), timestamp: None, indexed, scanned };

@@ -1,4 +1,4 @@
-//! The group `g1` of the small cluster of [`super::testing`]: c1 owns its one partition, c2 is not a member.
+//! The consumer group `g1` of the fake cluster in [`super::testing`]. Consumer c1 owns the only partition, and c2 is not a member.
 
 use std::sync::Arc;
 
@@ -13,13 +13,13 @@ pub(super) fn g1() -> GroupId {
     Arc::new("g1".to_owned())
 }
 
-/// The member id of a consumer.
+/// Returns a consumer's member ID.
 pub(super) fn member(consumer: ProcessId) -> MemberId {
     Arc::new(format!("c{}-b1.1.1", if consumer == CONSUMER { 1 } else { 2 }))
 }
 
 impl Cluster {
-    /// c1 is the only member and owns the partition.
+    /// Starts the group with c1 as its only member and the owner of the partition.
     pub(super) fn begin_group(&mut self) {
         self.push(CONSUMER, ClientFact::Subscribed { group: g1(), topics: Arc::new(vec!["orders".to_owned()]) });
         self.change_group(GroupState::PreparingRebalance, 0);
@@ -35,7 +35,7 @@ impl Cluster {
         self.push(b(1), GroupFact::GroupStateChanged { group: g1(), kind: GroupKind::Classic, state, epoch });
     }
 
-    /// A consumer becomes a member.
+    /// Adds a consumer to the group.
     pub(super) fn join(&mut self, consumer: ProcessId, epoch: i32) {
         let facts = MemberFacts {
             member: member(consumer),
@@ -47,29 +47,29 @@ impl Cluster {
         self.push(consumer, ClientFact::GroupJoined { group: g1(), member: member(consumer), epoch });
     }
 
-    /// The partition is assigned to this consumer.
+    /// Computes an assignment that gives the partition to this consumer.
     pub(super) fn plan(&mut self, consumer: ProcessId, epoch: i32) {
         let members = vec![(member(consumer), vec![ORDERS])];
         let assignment = AssignmentFacts { epoch, assignor: "range".to_owned(), members };
         self.push(b(1), GroupFact::AssignmentDecided { group: g1(), assignment: Arc::new(assignment) });
     }
 
-    /// A consumer takes over the partition.
+    /// Makes a consumer take ownership of the partition.
     pub(super) fn give(&mut self, consumer: ProcessId, epoch: i32) {
         self.push(consumer, ClientFact::PartitionsAssigned { group: g1(), epoch, partitions: Arc::new(vec![ORDERS]) });
     }
 
-    /// A consumer revokes the partition.
+    /// Makes a consumer revoke the partition.
     pub(super) fn take_back(&mut self, consumer: ProcessId, epoch: i32) {
         self.push(consumer, ClientFact::PartitionsRevoked { group: g1(), epoch, partitions: Arc::new(vec![ORDERS]) });
     }
 
-    /// A consumer's position is set.
+    /// Sets a consumer's position.
     pub(super) fn go_on(&mut self, consumer: ProcessId, offset: u64, why: PositionReason) {
         self.push(consumer, ClientFact::PositionSet { partition: ORDERS, offset: Offset(offset), epoch: None, why });
     }
 
-    /// c1's application has processed these, and commits.
+    /// Makes c1's application process the given records and commit.
     pub(super) fn process(&mut self, records: &[ReadRecord]) {
         for record in records {
             let (offset, digest) = (record.offset, record.digest);
@@ -80,26 +80,26 @@ impl Cluster {
         }
     }
 
-    /// c1's application skips a record.
+    /// Makes c1's application skip a record.
     pub(super) fn give_up(&mut self, record: &ReadRecord) {
         let (partition, offset, digest) = (ORDERS, record.offset, record.digest);
         self.push(CONSUMER, ClientFact::RecordGivenUp { partition, offset, digest });
     }
 
-    /// The coordinator commits an offset for a member and answers.
+    /// Makes the coordinator commit a member's offset and send the response.
     pub(super) fn commit_and_hear(&mut self, consumer: ProcessId, offset: u64) {
         self.commit(consumer, offset);
         let facts = CommitFacts { group: g1(), member: member(consumer), epoch: 1, offsets: vec![(ORDERS, Offset(offset))] };
         self.push(consumer, ClientFact::CommitAnswered { commit: Arc::new(facts), code: None });
     }
 
-    /// The coordinator commits an offset for a member.
+    /// Makes the coordinator commit a member's offset.
     pub(super) fn commit(&mut self, consumer: ProcessId, offset: u64) {
         let decided = Step(u32::try_from(self.events.len()).expect("a test's history is short"));
         self.commit_decided(consumer, offset, decided);
     }
 
-    /// The same, accepted at an earlier step.
+    /// Commits a member's offset that the coordinator accepted at an earlier step.
     pub(super) fn commit_decided(&mut self, consumer: ProcessId, offset: u64, decided: Step) {
         let (group, member, offset) = (g1(), member(consumer), Offset(offset));
         let planned = self.events.iter().rev().find_map(|event| match &event.fact {
@@ -110,7 +110,7 @@ impl Cluster {
         self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch, decided });
     }
 
-    /// The committed records from here on, as a poll returns them.
+    /// Returns the committed records starting at `from`, as a poll would return them.
     pub(super) fn committed_from(&self, from: u64) -> Vec<ReadRecord> {
         let leader = self.logs.get(usize::from(self.leader - 1)).expect("brokers are 1 to 3");
         let entries: Vec<(LeaderEpoch, _)> = leader.clone();

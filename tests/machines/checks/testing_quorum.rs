@@ -1,4 +1,4 @@
-//! The metadata quorum of the small cluster of [`super::testing`]: k1, k2 and k3, of which k1 leads.
+//! The metadata quorum of the fake cluster in [`super::testing`]. The voters are k1, k2 and k3, and k1 is the leader.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tribunal::event::{LogFact, QuorumRole, RaftFact, VoterSetFacts, WorldFact};
 use tribunal::ids::{Digest, Incarnation, LeaderEpoch, Offset, TopicPartition, VoterKey};
 
 impl Cluster {
-    /// k1 leads the metadata quorum of k1, k2 and k3; all have its records, which are committed.
+    /// Starts the quorum of k1, k2 and k3 with k1 as leader. All voters have k1's records, and those records are committed.
     pub(super) fn begin_quorum(&mut self) {
         let voters = (1..=3).map(|number| voter(number, 1)).collect();
         let voters = Arc::new(VoterSetFacts { offset: Offset::ZERO, epoch: LeaderEpoch(0), voters });
@@ -30,7 +30,7 @@ impl Cluster {
         self.commit_metadata(3);
     }
 
-    /// k1 commits its log, and every broker applies it.
+    /// Makes k1 commit its log and every broker apply it.
     fn commit_metadata(&mut self, end: u64) {
         self.metadata_end = Offset(end);
         self.push(k(1), RaftFact::MetadataCommitted { end: self.metadata_end, epoch: LeaderEpoch(1) });
@@ -39,14 +39,14 @@ impl Cluster {
         }
     }
 
-    /// A controller leads the quorum from here on.
+    /// Makes a controller the quorum leader.
     pub(super) fn lead_quorum(&mut self, number: u16, epoch: LeaderEpoch) {
         self.push(k(number), RaftFact::QuorumLeaderElected { epoch });
         let leader = Some(k(number));
         self.push(k(number), RaftFact::QuorumRoleChanged { role: QuorumRole::Leader, epoch, leader });
     }
 
-    /// A controller writes `count` records of metadata from this offset on.
+    /// Makes a controller write `count` metadata records starting at `base`.
     pub(super) fn write_metadata(&mut self, number: u16, base: u64, epoch: LeaderEpoch, count: u64) {
         let partition = TopicPartition::METADATA;
         let digests: Vec<Digest> = (base..base + count).map(|offset| Digest(offset * 7 + u64::from(epoch.0) * 1_000)).collect();
@@ -54,7 +54,7 @@ impl Cluster {
         self.push(k(number), LogFact::RecordsAppended { partition, batch: Self::batch(base, epoch, &digests) });
     }
 
-    /// k1 adds the voter k4, and that is committed.
+    /// Makes k1 add k4 as a voter and commit the change.
     pub(super) fn add_voter(&mut self) {
         let voters = (1..=4).map(|number| voter(number, 1)).collect();
         self.change_voters(1, 3, LeaderEpoch(1), voters);
@@ -65,7 +65,7 @@ impl Cluster {
         self.commit_metadata(4);
     }
 
-    /// A controller uses this voter set of its log.
+    /// Makes a controller adopt a voter set from its log.
     pub(super) fn change_voters(&mut self, number: u16, offset: u64, epoch: LeaderEpoch, voters: Vec<VoterKey>) {
         let voters = Arc::new(VoterSetFacts { offset: Offset(offset), epoch, voters });
         self.push(k(number), RaftFact::VotersChanged { voters });

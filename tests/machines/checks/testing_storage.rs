@@ -1,5 +1,5 @@
-//! Retention and compaction in the small cluster of [`super::testing`]; the keys and tombstones of records follow from their
-//! digests.
+//! Retention and compaction for the fake cluster in [`super::testing`]. A record's digest determines its key and whether it is a
+//! tombstone.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,29 +14,29 @@ use tribunal::event::{
 use tribunal::ids::{Digest, LeaderEpoch, Offset, PartitionIndex, TopicId, TopicPartition};
 use tribunal::time::{Duration, Instant, Timestamp};
 
-/// A partition on b1 only, whose records expire at once.
+/// A partition that exists only on b1 and whose records expire almost immediately.
 pub(super) const STATUS: TopicPartition = TopicPartition { topic: TopicId(2), partition: PartitionIndex(0) };
 
-/// How long tombstones of the cluster's topic can be read.
+/// How long the topic's tombstones remain readable.
 pub(super) const DELETE_RETENTION: Duration = Duration::from_millis(5);
 
-/// The offsets missing from the logs, and the cleaner's state.
+/// The offsets that are missing from each log, and the cleaner's state.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Cleanings {
     gaps: [BTreeSet<u64>; 3],
-    /// The first offset of each record's batch.
+    /// The base offset of each record's batch.
     bases: BTreeMap<u64, u64>,
     horizons: BTreeMap<u64, Timestamp>,
 }
 
 impl Cluster {
-    /// The topic's configuration.
+    /// Returns the topic's configuration.
     pub(super) fn config() -> Vec<(String, String)> {
         let keys = [("cleanup.policy", "compact,delete"), ("delete.retention.ms", "5"), ("retention.bytes", "400")];
         keys.map(|(key, value)| (key.to_owned(), value.to_owned())).into()
     }
 
-    /// The key of the record with this digest: one of three.
+    /// Returns the key of the record with this digest, which is one of three possible keys.
     pub(super) fn key(digest: Digest) -> Bytes {
         Bytes::from((digest.0 % 3).to_string())
     }
@@ -45,13 +45,13 @@ impl Cluster {
         digest.0 % 4 == 1
     }
 
-    /// A digest of a record of this key.
+    /// Returns a digest for a record with the given key.
     pub(super) fn digest_of(key: u64, number: u64, is_tombstone: bool) -> Digest {
         let wanted = |digest: &Digest| digest.0 % 3 == key && Self::is_tombstone(*digest) == is_tombstone;
         (number * 100..).map(Digest).find(wanted).expect("one of twelve")
     }
 
-    /// The leader appends one batch, the whole ISR does, and it is committed. Returns its first offset.
+    /// Appends, replicates and commits one batch, and returns its first offset.
     pub(super) fn store(&mut self, digests: &[Digest]) -> u64 {
         let base = self.append(digests);
         self.replicate_all();
@@ -71,7 +71,7 @@ impl Cluster {
         self.shelf.gaps.get_mut(usize::from(broker - 1)).expect("brokers are 1 to 3")
     }
 
-    /// The records at these offsets are missing from a broker's disk.
+    /// Marks the records at these offsets as missing from a broker's disk.
     pub(super) fn lack(&mut self, broker: u16, offsets: &[u64]) {
         self.gaps_mut(broker).extend(offsets);
     }
@@ -85,7 +85,7 @@ impl Cluster {
         self.shelf.horizons.remove(&base);
     }
 
-    /// A follower skips a record that its leader does not have. Returns whether that is so.
+    /// Makes a follower skip its next offset if the leader has no record there, and returns whether it skipped.
     pub(super) fn copy_gap(&mut self, leader: u16, follower: u16, epoch: LeaderEpoch, digest: Digest) -> bool {
         let offset = self.end(follower);
         let is_gap = self.is_gap(leader, offset);
@@ -101,7 +101,7 @@ impl Cluster {
         Timestamp::RUN_START.plus(Duration(now.0))
     }
 
-    /// A broker's cleaner compacts its log up to the last committed record, correctly.
+    /// Makes a broker's cleaner correctly compact its log up to the last committed record.
     pub(super) fn clean(&mut self, broker: u16) {
         let end = self.high_watermark.min(self.end(broker)).saturating_sub(1);
         let there: Vec<(u64, Digest)> = (0..end).zip(self.log(broker)).map(|(offset, (_, digest))| (offset, *digest)).collect();
@@ -115,7 +115,7 @@ impl Cluster {
                 dropped.push((offset, CleaningReason::Superseded));
             } else if Self::is_tombstone(digest) {
                 match self.shelf.horizons.get(&base) {
-                    // All replicas are here, so none can bring back what it deletes.
+                    // All replicas are in sync, so none of them can resurrect the deleted key.
                     Some(horizon) if *horizon <= wall && self.isr.len() == 3 => dropped.push((offset, CleaningReason::Tombstone)),
                     Some(_) => {}
                     None => horizons.push((Offset(base), wall.plus(DELETE_RETENTION))),
@@ -132,7 +132,7 @@ impl Cluster {
         self.push(b(broker), LogFact::CleaningFinished { partition: ORDERS, end, bytes_before: 100, bytes_after: 100 });
     }
 
-    /// A broker's cleaner removes these.
+    /// Makes a broker's cleaner remove the given records.
     pub(super) fn drop_records(&mut self, broker: u16, dropped: &[(u64, CleaningReason)]) {
         self.push_cleaned(broker, self.end(broker), dropped, Vec::new());
     }
@@ -159,7 +159,7 @@ impl Cluster {
         self.push(b(broker), LogFact::SegmentCleaned { cleaned: Arc::new(cleaned) });
     }
 
-    /// A broker's retention deletes the records between two offsets.
+    /// Makes a broker's retention delete the records between two offsets.
     pub(super) fn expire(&mut self, broker: u16, base: u64, end: u64, why: RetentionReason) {
         self.delete_segment(broker, Place::new(ORDERS, Offset(base)), Offset(end), Offset(self.high_watermark), why);
     }
@@ -179,7 +179,7 @@ impl Cluster {
         self.push(b(broker), LogFact::SegmentDeleted { segment: Arc::new(segment) });
     }
 
-    /// b1 writes a segment of another topic, and deletes it when it is due.
+    /// Makes b1 write a segment for another topic and delete it when it expires.
     pub(super) fn keep_status(&mut self) {
         let config = vec![("retention.ms".to_owned(), "10".to_owned())];
         let topic = TopicFacts { id: STATUS.topic, name: "status".into(), partitions: 1, replication_factor: 1, config };

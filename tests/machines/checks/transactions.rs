@@ -1,4 +1,4 @@
-//! Histories with one anomaly of a transaction, and correct ones that look like it.
+//! Tests histories that contain one transaction anomaly, and similar histories that are valid.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use tribunal::ids::{Offset, ProducerEpoch, ProducerId, ProducerIdentity, Step, T
 use tribunal::time::Duration;
 
 const IDENTITY: ProducerIdentity = ProducerIdentity { id: ProducerId(7), epoch: ProducerEpoch(0) };
-/// Longer than the checks wait for the cluster to settle.
+/// A duration longer than the time that the checks allow for the cluster to settle.
 const QUIET: Duration = Duration::from_secs(20);
 
 fn shop() -> TransactionalId {
@@ -32,7 +32,7 @@ impl Cluster {
         self.push(PRODUCER, ClientFact::TransactionReturned { id: shop(), call, code: None });
     }
 
-    /// p1 sends `count` records in a transaction that begins with them. Returns them, and the offset of the first.
+    /// Begins a transaction in which p1 sends `count` records, and returns the records and the first offset.
     fn send_in_transaction(&mut self, count: usize) -> (Vec<Sent>, u64) {
         self.call(TransactionCall::Begin);
         let sent: Vec<Sent> = (0..count).map(|_| self.invoke(Acks::All)).collect();
@@ -51,7 +51,7 @@ impl Cluster {
         self.push(b(self.leader), LogFact::TransactionBegan { partition: ORDERS, producer, epoch, first });
     }
 
-    /// The leader writes the marker, which is committed.
+    /// Makes the leader write and commit a transaction marker.
     fn mark(&mut self, is_committed: bool) {
         let digest = Self::digest_of(0, 90 + self.end(self.leader), false);
         let marker = self.append(&[digest]);
@@ -63,7 +63,7 @@ impl Cluster {
         self.advance(marker + 1);
     }
 
-    /// The coordinator decides.
+    /// Makes the transaction coordinator record a state change.
     fn decide(&mut self, state: TransactionState, partitions: &[TopicPartition]) {
         let facts = TransactionFacts {
             producer: IDENTITY,
@@ -75,7 +75,7 @@ impl Cluster {
         self.push(b(1), TransactionFact::TransactionChanged { id: shop(), now: Arc::new(facts) });
     }
 
-    /// The violated checks of transactions, if c1 reads only what is committed and g1 answers in transactions.
+    /// Returns the violated transaction checks, assuming that c1 uses `read_committed` and g1 writes its results transactionally.
     fn anomalies(&self) -> Vec<&'static str> {
         let promises = Promises {
             read_committed: BTreeSet::from([CONSUMER]),
@@ -105,7 +105,7 @@ fn a_producer_that_is_alone_with_its_id_is_not_fenced() {
     }
 }
 
-/// An open transaction holds back its readers, but not below the log start: they would be sent back there for ever.
+/// An open transaction holds back the last stable offset, but never below the log start offset, or consumers would reset forever.
 #[test]
 fn the_last_stable_offset_is_within_the_log() {
     let mut cluster = weather();
@@ -132,7 +132,7 @@ fn only_committed_records_are_read() {
     assert_eq!(aborted.anomalies(), ["read-committed"]);
 }
 
-/// The new leader has the same producer's records at other offsets, and its own marker decides.
+/// The new leader has the same producer's records at different offsets, and its own marker decides the outcome.
 #[test]
 fn the_newest_leaders_log_decides_what_a_transaction_has() {
     let mut cluster = Cluster::new();
@@ -146,7 +146,7 @@ fn the_newest_leaders_log_decides_what_a_transaction_has() {
 }
 
 impl Cluster {
-    /// The leader writes a marker that no follower gets.
+    /// Makes the leader write a marker that no follower replicates.
     fn mark_alone(&mut self, at: u64) {
         assert_eq!(self.append(&[Self::digest_of(0, 70, false)]), at);
         let ProducerIdentity { id: producer, epoch } = IDENTITY;
@@ -216,13 +216,13 @@ fn a_transaction_that_its_coordinator_does_not_know_never_ends() {
 }
 
 impl Cluster {
-    /// g1 commits up to `offset` of its input.
+    /// Makes g1 commit its input up to `offset`.
     fn commit_input(&mut self, offset: u64) {
         let (group, member, offset) = (g1(), member(CONSUMER), Offset(offset));
         self.push(b(1), GroupFact::OffsetCommitted { group, partition: ORDERS, offset, member, epoch: 1, decided: Step::NONE });
     }
 
-    /// An application answers the record at `offset` of its input, in a committed transaction.
+    /// Makes an application write the result for the input record at `offset` in a committed transaction.
     fn answer_record(&mut self, offset: u64) {
         let result = self.invoke(Acks::All);
         self.push(PRODUCER, ClientFact::ResultSent { group: g1(), source: ORDERS, offset: Offset(offset), send: result.send });

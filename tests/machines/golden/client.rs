@@ -1,4 +1,5 @@
-//! One client alone: the script plays the world and the brokers, the output is what the client does.
+//! Runs golden scripts for a single client. The script acts as the simulator and the brokers, and the output shows the client's
+//! behavior.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -33,7 +34,7 @@ mod print;
 
 use print::{describe, tell};
 
-/// A request that the script has not answered yet.
+/// A request that the script has not responded to yet.
 struct Unanswered {
     to: BrokerId,
     purpose: Purpose,
@@ -91,7 +92,7 @@ impl Runner for Bench {
     }
 }
 
-/// The historical rule of a client: `variant=NAME:WORD`.
+/// Parses a `variant=NAME:WORD` argument, which selects a historical client behavior.
 fn variants(args: &mut ArgumentConsumer<'_>) -> Outcome<Variants> {
     let mut variants = Variants::default();
     if let Some(chosen) = args.take_key("variant") {
@@ -101,12 +102,12 @@ fn variants(args: &mut ArgumentConsumer<'_>) -> Outcome<Variants> {
     Ok(variants)
 }
 
-/// Bringing a client to life and giving it commands.
+/// Methods that start a client and send it commands.
 impl Bench {
     fn begin_producer(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
         let partition = args.take_key("partition").map(str::parse).transpose()?.map(PartitionIndex);
         let variants = variants(args)?;
-        // Most scripts are about something else: one that is about idempotence switches it on.
+        // Idempotence is off by default because most scripts test something else. Scripts that need it enable it explicitly.
         let mut config = ProducerConfig { enable_idempotence: false, ..ProducerConfig::of(Profile::Kafka) };
         while let Some((key, value)) = args.next_key() {
             config.set(key, value)?;
@@ -206,7 +207,7 @@ impl Bench {
     }
 }
 
-/// Time and turns.
+/// Methods that advance time and run turns.
 impl Bench {
     fn wait(&mut self, span: &str) -> Outcome<String> {
         let until = self.now.plus(span_of(Some(span))?);
@@ -265,7 +266,7 @@ impl Bench {
     }
 }
 
-/// A broker answers; what it says stands in `client_answers.rs`.
+/// Methods that deliver broker responses. The responses themselves are built in `client_answers.rs`.
 impl Bench {
     fn answer(
         &mut self,

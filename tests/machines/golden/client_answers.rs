@@ -1,4 +1,4 @@
-//! What the brokers say to a client on the bench: the answers as a script writes them.
+//! Builds broker responses for the client under test from script arguments.
 
 use bytes::Bytes;
 use goldenscript::ArgumentConsumer;
@@ -43,7 +43,7 @@ impl Bench {
                 last_known_elr: BrokerSet::EMPTY,
             });
         }
-        // The first requested topic has the id of the answer, the others the ids after it.
+        // The first requested topic gets the ID that the script specifies, and the other topics get consecutive IDs.
         let mut names = request.topics.clone();
         names.extend(others.into_iter().filter(|name| !request.topics.contains(name)));
         let topic = |(name, id): (String, u32)| MetadataTopic {
@@ -55,7 +55,7 @@ impl Bench {
         Ok(MetadataResponse { brokers, topics: names.into_iter().zip(0..).map(topic).collect() }.into())
     }
 
-    /// `7`, or an error.
+    /// Builds the response from a producer ID such as `7`, or from an error name.
     #[allow(clippy::unused_self, clippy::needless_pass_by_ref_mut, reason = "as the other answers")]
     pub(super) fn identity(&mut self, _: &Request, args: &mut ArgumentConsumer<'_>) -> Outcome<Response> {
         let reply = args.next_pos().ok_or("which id?")?;
@@ -164,7 +164,7 @@ fn leader(text: &str) -> Outcome<LeaderIdAndEpoch> {
     Ok(LeaderIdAndEpoch { leader: broker(name)?, epoch: LeaderEpoch(epoch.parse()?) })
 }
 
-/// `10..12@e1` (both included); with `!` at the end its last byte is damaged.
+/// Parses a batch such as `10..12@e1`, where the range is inclusive. A trailing `!` corrupts the batch's last byte.
 fn batch_of(text: &str) -> Outcome<Bytes> {
     let (text, is_damaged) = text.strip_suffix('!').map_or((text, false), |text| (text, true));
     let (range, epoch) = text.split_once("@e").ok_or("10..12@e0?")?;

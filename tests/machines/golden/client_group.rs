@@ -1,4 +1,4 @@
-//! A consumer of a group: its application, and the coordinator that the script plays.
+//! Script commands for a group consumer, covering its application and the coordinator that the script acts as.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use tribunal::time::{Duration, Timestamp};
 use super::{Bench, Outcome, broker};
 use crate::golden::scripts::{code_of as code, span_of};
 
-/// The application that a script wants.
+/// Parses the application settings from a script command.
 pub(super) fn application(args: &mut ArgumentConsumer<'_>) -> Outcome<ApplicationSetup> {
     let span = |text: Option<&str>| text.map_or(Ok(Duration::ZERO), |text| span_of(Some(text)));
     let commit = match args.take_key("application").unwrap_or("auto") {
@@ -45,7 +45,7 @@ pub(super) fn application(args: &mut ArgumentConsumer<'_>) -> Outcome<Applicatio
 }
 
 impl Bench {
-    /// The commands of this file.
+    /// Runs one of the group commands.
     pub(super) fn group(&mut self, name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<String> {
         match name {
             "do" => {
@@ -157,7 +157,7 @@ fn consumer_beat(bench: &mut Bench, request: &Request, args: &mut ArgumentConsum
         None => None,
         Some("-") => Some(Vec::new()),
         Some(all) => {
-            // `0` of the topic there is, or `t2-0`.
+            // A bare index such as `0` refers to the default topic, and `t2-0` names another topic.
             let partition = |text: &str| match text.strip_prefix('t').and_then(|text| text.split_once('-')) {
                 Some((topic, index)) => Ok(TopicPartition::new(TopicId(topic.parse()?), PartitionIndex(index.parse()?))),
                 None => Ok(TopicPartition::new(bench.topic, PartitionIndex(text.parse()?))),
@@ -194,7 +194,7 @@ fn committed(_: &mut Bench, request: &Request, args: &mut ArgumentConsumer<'_>) 
     Ok(OffsetCommitResponse { partitions }.into())
 }
 
-/// A request as a script shows it.
+/// Formats a request for script output.
 pub(super) fn describe(request: &Request) -> String {
     let names = |all: &[NamedPartition]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
     match request {
@@ -259,7 +259,7 @@ fn partitions(all: &[TopicPartition]) -> String {
     all.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// A fact of a group's consumer as a script shows it.
+/// Formats a group consumer's event for script output.
 pub(super) fn tell(fact: &ClientFact) -> String {
     let name = fact.name();
     let commit = |commit: &CommitFacts| {

@@ -1,4 +1,4 @@
-//! What the scripts of clients show: the requests that a client sends, and its facts.
+//! Formats a client's requests and events for script output.
 
 use tribunal::event::ClientFact;
 use tribunal::ids::{LeaderEpoch, TopicPartition};
@@ -7,7 +7,7 @@ use tribunal::record::RecordBatch;
 
 use super::group;
 
-/// A request as a script shows it.
+/// Formats a request for script output.
 pub(super) fn describe(request: &Request) -> String {
     let partition_name = |partition: TopicPartition| partition.to_string();
     let epoch = |epoch: Option<LeaderEpoch>| epoch.map_or("e?".to_owned(), |epoch| epoch.to_string());
@@ -49,7 +49,7 @@ pub(super) fn describe(request: &Request) -> String {
     }
 }
 
-/// An event as a script shows it: the digests are left out.
+/// Formats an event for script output, omitting the digests.
 pub(super) fn tell(fact: &ClientFact) -> String {
     let name = fact.name();
     match fact {

@@ -1,8 +1,8 @@
-//! Scripts about a cluster: real brokers and controllers, with a millisecond between them. The script plays clients, members of
-//! groups, and brokers that it has not started.
+//! Runs golden scripts against a cluster of real broker and controller state machines with 1 ms of network latency. The script acts
+//! as the clients, the group members, and any brokers that it has not started.
 //!
-//! What a command does stands in `golden/README.md`. A request is sent as it is written: its answer is shown when it arrives, after
-//! the same words.
+//! The commands are documented in `golden/README.md`. Each request is sent immediately, and its response is printed on arrival,
+//! prefixed with the command's text.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -27,29 +27,29 @@ use crate::golden::groups::Groups;
 use crate::golden::scripts::{Outcome, rest, run_all, span_of};
 use crate::golden::{cluster_brokers, cluster_clients, cluster_disks};
 
-/// The cluster, what the script plays, and how much of it was shown.
+/// The cluster, the processes that the script acts as, and the output that has been printed so far.
 pub struct World {
     pub cluster: Cluster,
     pub groups: Groups,
     pub output: String,
-    /// The ids of topics as the controllers last knew them: a deleted topic keeps its id here.
+    /// The topic IDs as the controllers last knew them. A deleted topic keeps its ID in this map.
     topics: BTreeMap<String, TopicId>,
-    /// What registrations were answered with.
+    /// The broker epochs from the registration responses.
     pub broker_epochs: BTreeMap<BrokerId, BrokerEpoch>,
     requested: BTreeMap<CorrelationId, Sent>,
-    /// So much time passes after each request.
+    /// The time that passes after each request.
     patience: Duration,
-    /// The present request is delivered, and no time passes after it.
+    /// Whether the current request is delivered without letting any time pass afterward.
     is_hasty: bool,
     watched: BTreeSet<String>,
     answers_shown: usize,
     events_shown: usize,
 }
 
-/// A request as the script has it.
+/// A request that the script has sent.
 struct Sent {
     words: String,
-    /// The member of a group that sends it, if it is one.
+    /// The group member that sent the request, if any.
     member: String,
 }
 
@@ -127,7 +127,7 @@ impl goldenscript::Runner for World {
     }
 }
 
-/// Takes the server that a command names first.
+/// Removes and returns the command's first argument if it names a server.
 fn take_server(command: &mut Command) -> Option<ProcessId> {
     let first = command.args.iter().position(|word| matches!(word, Argument::Positional(_)))?;
     let Process(server) = command.args[first].to_string().parse().ok()?;
@@ -155,14 +155,14 @@ impl World {
     fn start(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let brokers: u16 = args.take_key("brokers").unwrap_or("3").parse()?;
         if let Some(controllers) = args.take_key("controllers") {
-            // Voters that wait equally long would split the votes for ever.
+            // Randomness is needed because voters with identical timeouts would split the vote forever.
             self.cluster = Cluster::of(controllers.parse()?, Choices::new(7, Luck::Seeded, &[]));
         }
         if let Some(latency) = args.take_key("latency") {
             self.cluster.latency = span_of(Some(latency))?;
         }
         self.cluster.halts = Some(Vec::new());
-        // All groups have one coordinator.
+        // Use one offsets partition so that all groups share a coordinator.
         self.cluster.settings.config.set("offsets.topic.num.partitions", "1")?;
         self.cluster.settings.config.set("offsets.topic.replication.factor", &brokers.max(1).to_string())?;
         while let Some((key, value)) = args.next_key() {
@@ -184,19 +184,19 @@ impl World {
         Ok(())
     }
 
-    /// What happened so far is not shown.
+    /// Discards the output for everything that has happened so far.
     pub fn skip_news(&mut self) {
         self.output.clear();
         (self.events_shown, self.answers_shown) = (self.cluster.events.len(), self.cluster.answers.len());
     }
 
-    /// Facts about groups are shown from now on, and a request has the time to be answered.
+    /// Starts printing group events, and gives each request enough time to get its response.
     pub fn follow_groups(&mut self) {
         self.watched.insert("groups".to_owned());
         self.patience = Duration::from_millis(10);
     }
 
-    /// The request of a command, who sends it, and as which member of a group.
+    /// Returns a command's request, its sender, and the group member that it is sent for.
     fn request(
         &mut self,
         name: &str,
@@ -249,18 +249,18 @@ impl World {
         self.topics.extend(known);
     }
 
-    /// A partition by the id of its topic.
+    /// Resolves a named partition to its topic ID and index.
     pub fn partition(&self, named: &NamedPartition) -> TopicPartition {
         topic_partition(&self.topics, named)
     }
 
-    /// What happened and was answered since the last command.
+    /// Returns the events and responses since the last command.
     fn report(&mut self) -> String {
         self.note_news();
         std::mem::take(&mut self.output)
     }
 
-    /// Writes the facts that are watched, why servers ended, and the answers that have come.
+    /// Prints the watched events, the reasons why servers halted, and the responses that have arrived.
     fn note_news(&mut self) {
         for event in self.cluster.events.iter().skip(self.events_shown) {
             if self.watched.iter().any(|word| is_about(word, &event.fact))
@@ -285,7 +285,7 @@ impl World {
         self.answers_shown = self.cluster.answers.len();
     }
 
-    /// A line for every replica, as its broker has it.
+    /// Prints one line for each replica, as seen by its broker.
     fn show_replicas(&mut self) {
         for (process, node) in self.cluster.nodes().filter(|(process, _)| matches!(process, ProcessId::Broker(_))) {
             let Some(broker) = node.and_then(|node| node.broker()) else {

@@ -1,4 +1,5 @@
-//! Brokers that a script about a cluster plays itself, because it has not started them. They ask k1, unless a command names another.
+//! Commands for brokers that a cluster script acts as instead of starting. Their requests go to k1 unless the command names another
+//! controller.
 
 use std::sync::Arc;
 
@@ -11,10 +12,10 @@ use crate::golden::cluster::World;
 use crate::golden::controller_requests::broker;
 use crate::golden::scripts::{Outcome, rest};
 
-/// `broker.heartbeat.interval.ms` of the profile `fast`.
+/// The `broker.heartbeat.interval.ms` of the `fast` profile.
 const HEARTBEAT: Duration = Duration::from_millis(200);
 
-/// Runs a command for such brokers. Returns false if it is another command.
+/// Runs a command for a scripted broker. Returns false if the command is not recognized.
 pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut ArgumentConsumer<'_>) -> Outcome<bool> {
     let server = server.unwrap_or(ProcessId::Controller(1));
     match name {
@@ -24,7 +25,7 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             for broker in brokers(args)? {
                 let request = BrokerRegistrationRequest { broker, incarnation, previous_broker_epoch: None, rack: rack.clone() };
                 world.ask(ProcessId::Broker(broker), Some(server), request.into(), String::new(), String::new());
-                // Of all this only the last heartbeat is shown.
+                // Only the last heartbeat of this sequence is printed.
                 world.skip_news();
                 let request = heartbeat(world, server, broker)?;
                 world.ask(ProcessId::Broker(broker), Some(server), request, format!("admit {broker}"), String::new());
@@ -50,7 +51,7 @@ fn brokers(args: &mut ArgumentConsumer<'_>) -> Outcome<Vec<BrokerId>> {
     rest(args).iter().map(|name| broker(name)).collect()
 }
 
-/// A heartbeat of a broker that has all of the metadata, and asks for no change.
+/// Builds a heartbeat from a broker that is caught up with the metadata and requests no state change.
 fn heartbeat(world: &World, server: ProcessId, broker: BrokerId) -> Outcome<Request> {
     let current_metadata_offset = world.controller(server).ok_or("it is no controller that is up")?.image().end();
     let epoch = world.broker_epochs.get(&broker).copied().unwrap_or_default();
@@ -58,7 +59,7 @@ fn heartbeat(world: &World, server: ProcessId, broker: BrokerId) -> Outcome<Requ
     Ok(BrokerHeartbeatRequest { broker, epoch, current_metadata_offset, want_fence, want_shut_down, offline_replicas }.into())
 }
 
-/// A broker fetches the metadata log.
+/// Builds a broker's fetch request for the metadata log.
 pub fn metadata_fetch(args: &mut ArgumentConsumer<'_>) -> Outcome<(ProcessId, Request)> {
     let follower = broker(args.next_pos().ok_or("who fetches?")?)?;
     let number = |text: &str| text.parse::<u32>();

@@ -1,4 +1,4 @@
-//! The requests of clients in the scripts about a cluster. The partition is `orders-0` unless a command says `partition=`.
+//! Client requests in cluster scripts. The partition is `orders-0` unless a command specifies `partition=`.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::golden::controller_requests::resource;
 use crate::golden::groups::named;
 use crate::golden::scripts::{Outcome, batch_of_one};
 
-/// The request of a command. `None`: it is another command.
+/// Builds a command's request, or returns `None` if the command is not recognized.
 pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Request>> {
     if !["produce", "fetch", "list_offsets", "delete_records", "metadata", "describe_config", "quorum"].contains(&name) {
         return Ok(None);
@@ -82,7 +82,7 @@ pub fn request(world: &World, name: &str, args: &mut ArgumentConsumer<'_>) -> Ou
     }))
 }
 
-/// A batch with one record: this key, and a value of so many bytes.
+/// Builds a batch with one record that has the given key and a value of `length` bytes.
 fn batch_of_length(key: &str, length: usize) -> Bytes {
     let mut builder = BatchBuilder::new(Timestamp::RUN_START);
     builder.append(Timestamp::RUN_START, Some(key.as_bytes()), Some(&vec![b'v'; length]), &[]);

@@ -1,4 +1,4 @@
-//! What the scripts about a cluster do to the disk of one broker: b1, unless a command names another.
+//! Disk commands in cluster scripts. They apply to b1 unless the command names another broker.
 
 use std::fmt::Write as _;
 
@@ -15,7 +15,7 @@ use crate::golden::cluster::World;
 use crate::golden::groups::named;
 use crate::golden::scripts::Outcome;
 
-/// Runs a command about a disk. Returns false if it is another command.
+/// Runs a disk command. Returns false if the command is not recognized.
 pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut ArgumentConsumer<'_>) -> Outcome<bool> {
     let server = server.unwrap_or(ProcessId::Broker(BrokerId(1)));
     match name {
@@ -49,7 +49,7 @@ pub fn run(world: &mut World, name: &str, server: Option<ProcessId>, args: &mut 
             if args.take_key("power") == Some("off") {
                 world.cluster.disk(server).lose_power_but(|_| 0);
             }
-            world.cluster.run(Duration::from_millis(1_500)); // until the controller has fenced the life before
+            world.cluster.run(Duration::from_millis(1_500)); // wait until the controller has fenced the previous incarnation
             world.cluster.start(server);
             world.cluster.run(Duration::from_millis(1_500));
         }

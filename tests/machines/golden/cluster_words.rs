@@ -1,11 +1,12 @@
-//! How the scripts about a cluster write down facts and answers.
+//! Formats events and responses for the output of cluster scripts.
 
 use tribunal::event::{ControllerFact, Fact, LogFact, RaftFact, ReplicaFact};
 use tribunal::protocol::{ConfigSource, MetadataPartition, MetadataTopic, Response};
 
 use crate::golden::{controller_words, groups_words};
 
-/// Whether a word after `watch` means this fact: its name, or `groups`, `disks`, `controller` or `quorum`.
+/// Returns whether an argument of `watch` selects this event. The argument is an event name or one of `groups`, `disks`,
+/// `controller` and `quorum`.
 pub fn is_about(word: &str, fact: &Fact) -> bool {
     match word {
         "groups" => matches!(fact, Fact::Group(_)),
@@ -17,7 +18,7 @@ pub fn is_about(word: &str, fact: &Fact) -> bool {
             )
         }
         "quorum" => match fact {
-            // One feature shows that they are set.
+            // Printing one feature is enough to show that the features were initialized.
             Fact::Controller(ControllerFact::FeatureChanged { feature, .. }) => feature.as_str() == "elr",
             Fact::Controller(_) | Fact::Raft(RaftFact::QuorumLeaderElected { .. } | RaftFact::SnapshotTaken { .. }) => true,
             _ => false,
@@ -41,7 +42,7 @@ fn is_about_disks(fact: &Fact) -> bool {
     }
 }
 
-/// What happened. `None`: scripts cannot watch it.
+/// Formats an event, or returns `None` if scripts cannot watch it.
 pub fn line(fact: &Fact) -> Option<String> {
     Some(match fact {
         Fact::Group(fact) => groups_words::fact(fact),
@@ -91,7 +92,7 @@ fn of_log(fact: &LogFact) -> Option<String> {
     })
 }
 
-/// What was answered.
+/// Formats a response.
 pub fn answer(response: &Response) -> String {
     match response {
         Response::Produce(produced) => produced
@@ -134,7 +135,7 @@ pub fn answer(response: &Response) -> String {
     }
 }
 
-/// A topic as a broker tells of it.
+/// Formats a topic from a Metadata response.
 fn topic(reply: &MetadataTopic) -> String {
     let replicas = |partition: &MetadataPartition| {
         let ids: Vec<String> = partition.replicas.iter().map(|broker| broker.0.to_string()).collect();

@@ -1,4 +1,4 @@
-//! The commands that all scripts about servers share, and the values that all commands read alike.
+//! The commands that all server scripts share, and the parsers for common argument types.
 
 use std::str::FromStr;
 
@@ -11,7 +11,7 @@ use crate::golden::scripts::Outcome;
 use tribunal_tests::cluster::Member;
 use tribunal_tests::{Cluster, TestDisk};
 
-/// `b1` is a broker, `k1` a controller.
+/// A process argument, such as `b1` for a broker or `k1` for a controller.
 #[derive(Clone, Copy)]
 pub struct Process(pub ProcessId);
 
@@ -28,7 +28,7 @@ impl FromStr for Process {
     }
 }
 
-/// `20ms`, `2s`.
+/// A duration argument, such as `20ms` or `2s`.
 #[derive(Clone, Copy)]
 pub struct Span(pub Duration);
 
@@ -44,30 +44,30 @@ impl FromStr for Span {
     }
 }
 
-/// What can happen to any cluster.
+/// A command that applies to any cluster.
 #[derive(goldenscript::Command)]
 pub enum ClusterCommand {
-    /// Starts servers, for the first time or again.
+    /// Starts or restarts servers.
     Start(Vec<Process>),
     /// Kills servers.
     Kill(Vec<Process>),
-    /// Cuts the power of servers; only what was synced survives.
+    /// Cuts the power to servers, so that only synced data survives.
     PowerOff(Vec<Process>),
-    /// Asks a server to end in order.
+    /// Asks a server to shut down gracefully.
     ShutDown(Process),
-    /// Cuts the network between one server and others.
+    /// Partitions one server from the other listed servers.
     Cut { one: Process, others: Vec<Process> },
-    /// Repairs the network.
+    /// Heals all network partitions.
     Heal,
-    /// Lets time pass.
+    /// Advances time.
     Wait(Span),
-    /// A command of the script's own folder.
+    /// A command that is specific to the script's directory.
     #[command(other)]
     Other(Command),
 }
 
 impl ClusterCommand {
-    /// Runs a shared command; returns any other.
+    /// Runs a shared command, or returns the command if it is not a shared one.
     pub fn run<M: Member>(command: &Command, cluster: &mut Cluster<M>) -> Outcome<Option<Command>> {
         match Self::try_from(command)? {
             Self::Start(servers) => servers.into_iter().for_each(|Process(id)| cluster.start(id)),

@@ -1,5 +1,6 @@
-//! Groups of the consumer protocol (KIP-848): one group, its coordinator's decisions, and members moved by hand. After every
-//! command replay of what was written gives the same group, and no two members own one partition.
+//! Runs golden scripts for one consumer protocol group (KIP-848). The script drives the members manually, and the output shows the
+//! coordinator's decisions. After every command, replaying the written records must yield the same group, and no partition may have
+//! two owners.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -28,7 +29,7 @@ fn groups_of_the_consumer_protocol_do_what_the_golden_scripts_say() {
 #[path = "consumer_group_classic.rs"]
 mod classic;
 
-/// What a member knows.
+/// A member's local state.
 #[derive(Clone, Default)]
 struct Client {
     epoch: i32,
@@ -267,7 +268,7 @@ impl Stage {
         }
     }
 
-    /// What the last command made of the group, and that replay agrees.
+    /// Prints how the last command changed the group, and asserts that a replay yields the same group.
     fn tell_changes(&mut self) {
         self.tell_facts();
         assert_eq!(self.desk.replayed(), self.desk.group, "replay makes the same group");

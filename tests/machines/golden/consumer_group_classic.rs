@@ -1,4 +1,4 @@
-//! The commands of classic members in a group of the consumer protocol, and of the classic group that it was before.
+//! Commands for classic members of a consumer protocol group, and for the classic group that it was upgraded from.
 
 use std::fmt::Write as _;
 use std::sync::Arc;

@@ -1,5 +1,4 @@
-//! What brokers and operators ask of a controller: the commands that all scripts with a controller share, and how such a request is
-//! answered.
+//! The broker and admin requests that all scripts with a controller share, and the formatting of their responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,14 +19,14 @@ use tribunal::time::Duration;
 
 use crate::golden::scripts::{Outcome, rest};
 
-/// What the script knows of the controller that it asks.
+/// The script's view of the controller that it sends requests to.
 pub struct Known<'a> {
-    /// The broker epochs that registrations were answered with.
+    /// The broker epochs from the registration responses.
     pub epochs: &'a BTreeMap<BrokerId, BrokerEpoch>,
     pub image: &'a MetadataImage,
 }
 
-/// The request of a command, and who sends it. `None`: it is another command.
+/// Returns a command's request and its sender, or `None` if the command is not recognized.
 pub fn request(name: &str, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<Option<(ProcessId, Request)>> {
     if let Some((broker, request)) = of_broker(name, args, known)? {
         return Ok(Some((ProcessId::Broker(broker), request)));
@@ -65,7 +64,7 @@ fn of_broker(name: &str, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> 
     }))
 }
 
-/// The epoch that the command names, or that of the broker's registration.
+/// Returns the broker epoch that the command specifies, or else the epoch from the broker's registration.
 fn epoch_of(broker: BrokerId, args: &mut ArgumentConsumer<'_>, known: &Known<'_>) -> Outcome<BrokerEpoch> {
     let registered = known.epochs.get(&broker).copied().unwrap_or_default();
     Ok(args.take_key("broker-epoch").map(str::parse).transpose()?.map_or(registered, BrokerEpoch))
@@ -182,12 +181,12 @@ fn of_operator(name: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Option<Re
     }))
 }
 
-/// How long the request may take, in ms.
+/// Parses the request's timeout in milliseconds.
 fn timeout_of(args: &mut ArgumentConsumer<'_>) -> Outcome<Duration> {
     Ok(Duration::from_millis(args.take_key("timeout").unwrap_or("3000").parse()?))
 }
 
-/// How an operator's request was answered.
+/// Formats the response to an admin request.
 pub fn answer(response: &Response) -> String {
     match response {
         Response::DeleteTopics(reply) => items(&reply.0),
@@ -216,7 +215,7 @@ fn items(done: &ItemsDone) -> String {
     }
 }
 
-/// A level by its number, or by the word of the variant.
+/// Parses a feature level, given either as a number or as the name of a variant.
 fn level_of(name: &str, text: &str) -> Outcome<u16> {
     if let Ok(level) = text.parse() {
         return Ok(level);
@@ -244,14 +243,14 @@ fn lists(text: &str) -> Outcome<Vec<Vec<BrokerId>>> {
     text.split(';').filter(|list| !list.is_empty()).map(|list| list.split(',').map(broker).collect()).collect()
 }
 
-/// A partition by name; of an unknown topic it is one that no controller knows.
+/// Resolves a partition name. An unknown topic maps to an ID that no controller knows.
 fn partition_in(image: &MetadataImage, name: &str) -> Outcome<TopicPartition> {
     let (topic, index) = name.rsplit_once('-').ok_or("a partition is topic-index")?;
     let id = image.topic_by_name(topic).map_or(TopicId(99), |topic| topic.id);
     Ok(TopicPartition::new(id, PartitionIndex(index.parse()?)))
 }
 
-/// `b1`, or `1` in a list.
+/// Parses a broker ID, written as `b1` or, in a list, as `1`.
 pub fn broker(text: &str) -> Outcome<BrokerId> {
     Ok(BrokerId(text.trim_start_matches('b').parse()?))
 }

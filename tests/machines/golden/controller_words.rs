@@ -1,4 +1,4 @@
-//! How the scripts write down the events, answers and image of a controller.
+//! Formats a controller's events, responses and metadata image for script output.
 
 use std::fmt::Write as _;
 

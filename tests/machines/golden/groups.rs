@@ -1,4 +1,4 @@
-//! Groups in the scripts about a cluster: what members ask, moved by hand, and how the coordinator is found.
+//! Group commands in cluster scripts, which send member requests manually and locate the coordinator.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -23,13 +23,13 @@ use crate::golden::groups_client::Client;
 use crate::golden::groups_words as words;
 use crate::golden::scripts::{Outcome, rest};
 
-/// The members that the script plays, and the group that a command is about.
+/// The members that the script acts as, and the group that the current command applies to.
 pub struct Groups {
-    /// Who gets a request that names no server.
+    /// The default recipient for requests that do not name a server.
     pub coordinator: ProcessId,
     group: GroupId,
     clients: BTreeMap<String, Client>,
-    /// How far `log` has shown the offsets topic.
+    /// The offset up to which the `log` command has printed the offsets topic.
     log_shown_to: Offset,
 }
 
@@ -41,24 +41,24 @@ impl Default for Groups {
 }
 
 impl Groups {
-    /// Takes the group that a command names.
+    /// Selects the group that a command names.
     pub fn group_of(&mut self, args: &mut ArgumentConsumer<'_>) {
         self.group = GroupId::new(args.take_key("group").unwrap_or("g1").to_owned());
     }
 
-    /// A new process plays this member.
+    /// Clears a member's ID, as if a new process had replaced the member.
     pub fn forget_id(&mut self, name: &str) {
         self.clients.entry(name.to_owned()).or_insert_with(Client::new).id = MemberId::default();
     }
 
-    /// A member learns from the answer to its request.
+    /// Updates a member's state from the response to its request.
     pub fn hear(&mut self, name: &str, response: &Response) {
         if let Some(client) = self.clients.get_mut(name) {
             client.hear(response);
         }
     }
 
-    /// What a command asks for.
+    /// Builds the request for a group command.
     pub fn request(
         &mut self,
         name: &str,
@@ -106,7 +106,7 @@ impl Groups {
         })
     }
 
-    /// A member as a command describes it.
+    /// Returns a member's state with the command's overrides applied.
     fn as_said(&mut self, who: &str, args: &mut ArgumentConsumer<'_>) -> Outcome<Client> {
         self.clients.entry(who.to_owned()).or_insert_with(Client::new).as_said(args)
     }
@@ -181,7 +181,7 @@ impl Groups {
 }
 
 impl World {
-    /// Creates the topics that groups read, and finds the coordinator.
+    /// Creates the topics that the groups consume, and finds the coordinator.
     pub fn begin_groups(&mut self) -> Outcome<()> {
         let brokers = self.cluster.nodes().filter(|(process, _)| matches!(process, ProcessId::Broker(_))).count();
         let replication_factor = u16::try_from(brokers)?;
@@ -197,7 +197,7 @@ impl World {
         Ok(())
     }
 
-    /// Asks the first broker that is up for the coordinator until there is one.
+    /// Sends FindCoordinator to the first running broker until a coordinator is available.
     pub fn find_coordinator(&mut self) {
         let is_broker_up = |(process, node): (ProcessId, Option<&_>)| {
             (node.is_some() && matches!(process, ProcessId::Broker(_))).then_some(process)
@@ -218,14 +218,14 @@ impl World {
         self.output.push_str("no coordinator\n");
     }
 
-    /// Sends a request whose answer is not shown, and waits until it is there.
+    /// Sends a request and waits for its response without printing it.
     fn ask_in_silence(&mut self, server: ProcessId, request: Request) -> CorrelationId {
         let correlation = self.cluster.ask(server, request);
         self.cluster.run(Duration::from_millis(60));
         correlation
     }
 
-    /// Shows what was written to `__consumer_offsets` since the last time, and is committed.
+    /// Prints the records committed to `__consumer_offsets` since the last call.
     pub fn show_offsets_topic(&mut self) -> Outcome<()> {
         let from = self.groups.log_shown_to;
         let item = FetchPartition {
@@ -259,7 +259,7 @@ fn list(words: &str) -> Vec<NamedPartition> {
     words.split('/').filter(|word| !word.is_empty() && *word != "none").map(named).collect()
 }
 
-/// `2` is a partition of `orders`, `bills-1` one of another topic.
+/// Parses a partition, where `2` refers to the `orders` topic and `bills-1` names another topic.
 pub fn named(word: &str) -> NamedPartition {
     let (topic, index) = word.rsplit_once('-').unwrap_or(("orders", word));
     NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(index.parse().expect("a partition's number")) }

@@ -1,4 +1,4 @@
-//! A member in the golden scripts of groups: what it knows of itself, and how it handles answers.
+//! A group member in the golden scripts, with its local state and its response handling.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use tribunal::time::Duration;
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// What a member knows of itself.
+/// A member's local state.
 #[derive(Clone)]
 pub struct Client {
     pub id: MemberId,
@@ -48,7 +48,8 @@ impl Client {
         }
     }
 
-    /// The member as a command describes it: what it is holds on, what it says of its id and generation does not.
+    /// Applies a command's arguments to the member. Changes to its settings persist, but overrides of its ID and generation apply
+    /// only to this request.
     pub fn as_said(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<Self> {
         let words = |list: &str| list.split('/').filter(|word| !word.is_empty()).map(str::to_owned).collect();
         if let Some(instance) = args.take_key("instance") {
@@ -77,7 +78,7 @@ impl Client {
     }
 }
 
-/// A span in milliseconds.
+/// Parses a duration in milliseconds.
 pub fn millis(word: &str) -> Outcome<Duration> {
     Ok(Duration::from_millis(word.parse()?))
 }

@@ -1,4 +1,4 @@
-//! How the golden scripts of groups word what happened, what was answered, and what was written.
+//! Formats events, responses and log records for the output of group scripts.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -14,7 +14,7 @@ use tribunal::record::RecordBatch;
 
 use crate::golden::controller_words;
 
-/// What happened.
+/// Formats a group event.
 pub fn fact(fact: &GroupFact) -> String {
     match fact {
         GroupFact::CoordinatorLoading { epoch, .. } => format!("coordinator loads in {epoch}"),
@@ -45,7 +45,7 @@ pub fn fact(fact: &GroupFact) -> String {
     }
 }
 
-/// What was answered.
+/// Formats a response.
 pub fn answer(response: &Response) -> String {
     match response {
         Response::JoinGroup(joined) => match joined.error {
@@ -107,7 +107,7 @@ fn described(groups: &[(tribunal::event::GroupId, Result<DescribedGroup, ErrorCo
     groups.iter().map(|(_, reply)| reply.as_ref().map_or_else(|code| word(*code), one)).collect::<Vec<_>>().join(", ")
 }
 
-/// The records in these batches from an offset on, a line each, and the offset after them.
+/// Formats the records at or after `from`, one per line, and returns the text and the next offset.
 pub fn records(batches: Vec<Bytes>, from: Offset) -> Result<(String, Offset), Box<dyn Error>> {
     let (mut lines, mut end) = (String::new(), from);
     for bytes in batches {

@@ -1,5 +1,5 @@
-//! Scripts about one replica's log on one disk: what is written and read, what retention and the cleaner remove, and what a start
-//! makes of a disk that failed.
+//! Runs golden scripts for one replica's log on one disk. The scripts cover writes, reads, retention, compaction, and recovery
+//! after disk failures.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -176,7 +176,7 @@ pub enum Command {
     Segments,
 }
 
-/// What a power failure leaves.
+/// Specifies which unsynced data survives a power failure.
 struct Surviving {
     keep: u64,
     torn: Option<u64>,
@@ -198,7 +198,7 @@ impl PowerLuck for Surviving {
     }
 }
 
-/// The log, its disk and what the script said of it.
+/// The log, its disk, and the settings from the script.
 pub struct Runner {
     bench: Bench,
     location: LogLocation,
@@ -208,7 +208,7 @@ pub struct Runner {
 }
 
 impl Runner {
-    /// Scripts about removing records say nothing of how they were written.
+    /// Creates a runner. Scripts about deleting records set `shows_writes` to false to hide the write events.
     pub fn new(shows_writes: bool) -> Self {
         Self { bench: Bench::new(), location: PARTITION.into(), config: TopicConfig::of(Profile::Fast), log: None, shows_writes }
     }
@@ -217,7 +217,7 @@ impl Runner {
         self.log.as_mut().ok_or("there is no log")
     }
 
-    /// Does something with the log, and writes what failed.
+    /// Runs an operation on the log and prints any error.
     fn turn<T, E: std::fmt::Display>(
         &mut self,
         out: &mut String,
@@ -234,7 +234,7 @@ impl Runner {
         Ok(done.ok())
     }
 
-    /// What the checkpoints say, as a broker reads them.
+    /// Reads the checkpoint files, as a broker does at startup.
     fn known(&mut self, high_watermark: u64, was_clean: bool) -> Known {
         let mut offset = |name| {
             let found = checkpoint::read(ROOT.file(name), &mut self.bench.disk).unwrap_or_default();
@@ -254,7 +254,7 @@ impl Runner {
         }
         match self.bench.turn(|cx| PartitionLog::load(location, config, known, cx)) {
             Ok(log) => self.log = Some(log),
-            Err(LoadError::Refused(_)) => {} // the event says why
+            Err(LoadError::Refused(_)) => {} // the event already reports the reason
             Err(LoadError::Failed(fault)) => writeln!(out, "failed: {fault}")?,
         }
         Ok(())
@@ -270,7 +270,7 @@ impl Runner {
         Ok(())
     }
 
-    /// A producer's batch of these words.
+    /// Builds a producer batch from the script's record arguments.
     fn batch(&self, words: &[String], first: Option<i64>, bytes: Option<usize>) -> Outcome<Bytes> {
         let mut builder: Option<BatchBuilder> = None;
         for (nth, word) in words.iter().enumerate() {
@@ -307,7 +307,8 @@ impl Runner {
         Ok(state)
     }
 
-    /// The files after each effect, and what a start makes of them: a line for each run of effects that are alike.
+    /// Crashes after each effect in turn and prints the files and the recovery result. Consecutive effects with the same result
+    /// share one line.
     fn fail_anywhere(&mut self, power: bool, out: &mut String) -> Outcome<()> {
         let (disk, log) = (self.bench.disk.clone(), self.log()?.clone());
         let (before, end) = (self.state()?, log.end_offset());
@@ -379,7 +380,7 @@ impl Runner {
         Ok(())
     }
 
-    /// What is written.
+    /// Runs the commands that write to the log.
     fn write(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
         match command {
             Command::Create(settings) => {
@@ -434,7 +435,7 @@ impl Runner {
         Ok(())
     }
 
-    /// What retention, the cleaner and operators remove.
+    /// Runs the commands for retention, compaction and record deletion.
     fn remove(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
         match command {
             Command::Retain { high_watermark, by_file } => {
@@ -474,7 +475,7 @@ impl Runner {
         Ok(())
     }
 
-    /// Deaths of the process, and faults of the disk.
+    /// Runs the commands for process crashes and disk faults.
     fn fail(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
         let disk = &mut self.bench.disk;
         match command {
@@ -523,7 +524,7 @@ impl Runner {
         Ok(())
     }
 
-    /// Questions, which change nothing.
+    /// Runs the read-only commands.
     fn look(&mut self, command: &Command, out: &mut String) -> Outcome<()> {
         match command {
             Command::Read { from, end, max_bytes } => {
@@ -581,8 +582,8 @@ fn switch(is_on: bool) -> Switch {
     if is_on { Switch::On } else { Switch::Off }
 }
 
-/// The same batch as an idempotent producer sends it, or compressed. `producer` is its id, epoch and first sequence: `7`, `7/3` or
-/// `7@e1/0`.
+/// Adds idempotent producer fields to a batch, or compresses it. `producer` holds the producer ID, epoch and first sequence number,
+/// as in `7`, `7/3` or `7@e1/0`.
 fn stamped(batch: &Bytes, producer: Option<&str>, packed: Option<&str>) -> Outcome<Bytes> {
     let how = match packed {
         None if producer.is_none() => return Ok(batch.clone()),
@@ -613,7 +614,7 @@ fn spoiled(batch: Bytes, how: Option<&str>) -> Outcome<Bytes> {
         Some("magic") => bytes[16] = 1,
         Some("count") => bytes[60] += 1,
         Some("cut-short") => bytes.truncate(65),
-        Some("record") => bytes[61] ^= 4, // the length of its first record
+        Some("record") => bytes[61] ^= 4, // the length field of the first record
         Some("control") => return Ok(ControlRecord::Commit { coordinator_epoch: 0 }.batch(Timestamp::RUN_START)),
         Some(other) => return Err(format!("spoil={other}?").into()),
     }

@@ -1,4 +1,4 @@
-//! How a log, its files and its events are written down under a script.
+//! Formats a log, its files and its events for script output.
 
 use std::fmt::Write as _;
 
@@ -18,7 +18,7 @@ pub fn since_start(time: Timestamp) -> String {
     if time == Timestamp::NONE { "no time".to_owned() } else { format!("{} ms", time.0 - Timestamp::RUN_START.0) }
 }
 
-/// A batch that was read: `0..=1: a/1@0 b/-@5, e0, 141 bytes`, and what else its header says.
+/// Formats a batch that was read, as in `0..=1: a/1@0 b/-@5, e0, 141 bytes`, followed by any other header fields.
 pub fn batch_line(batch: &RecordBatch) -> String {
     let header = &batch.header;
     let mut line = format!("{}..={}:", header.base_offset, header.last_offset());
@@ -53,7 +53,7 @@ fn text(bytes: Option<&Bytes>, none: &str) -> String {
     bytes.map_or(none.to_owned(), |bytes| bytes.escape_ascii().to_string())
 }
 
-/// A batch as an event has it: `[0 a, 1 b] e0 from 0 ms, 141 bytes`.
+/// Formats a batch from an event, as in `[0 a, 1 b] e0 from 0 ms, 141 bytes`.
 fn written(batch: &BatchFacts) -> String {
     let records: Vec<String> =
         batch.records.iter().map(|record| format!("{} {}", record.offset, text(record.key.as_ref(), "-"))).collect();
@@ -61,7 +61,7 @@ fn written(batch: &BatchFacts) -> String {
     format!("[{}] {} from {first}, {} bytes", records.join(", "), batch.leader_epoch, batch.size)
 }
 
-/// All files, and what of them is not durable.
+/// Lists all files and marks the data that is not durable yet.
 pub fn files(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
     for folder in DiskView::folders(disk) {
         for path in DiskView::files(disk, folder).into_iter().map(|name| folder.file(name)) {
@@ -75,7 +75,7 @@ pub fn files(disk: &SimDisk, out: &mut String) -> std::fmt::Result {
     Ok(())
 }
 
-/// The files of segments, without the zeros before their names.
+/// Lists the segment files, omitting the leading zeros from their names.
 pub fn segments(disk: &SimDisk) -> String {
     let mut out = String::new();
     for folder in DiskView::folders(disk) {
@@ -125,7 +125,7 @@ fn dump_segment(segment: &SegmentDump, out: &mut String) -> std::fmt::Result {
     writeln!(out, "  time index [{}]", times.collect::<Vec<_>>().join(", "))
 }
 
-/// The events of a log. `shows_writes`: also what was appended, synced and begun.
+/// Prints a log's events. If `shows_writes` is true, the output includes appends, syncs and new segments or epochs.
 pub fn write_facts(facts: Vec<Fact>, shows_writes: bool, out: &mut String) -> Outcome<()> {
     for fact in facts {
         let Fact::Log(fact) = fact else { return Err(format!("a log emitted {fact:?}").into()) };
@@ -142,7 +142,7 @@ pub fn write_facts(facts: Vec<Fact>, shows_writes: bool, out: &mut String) -> Ou
                 | LogFact::LogFlushed { .. }
                 | LogFact::IndexesRebuilt { .. }
         );
-        // Every script's log is created, and no script is about the probes, which hold in all of them.
+        // Skip log creation and index probes, which occur in every script and are never the subject of one.
         if !matches!(fact, LogFact::LogCreated { .. } | LogFact::IndexProbed { .. }) && (shows_writes || !is_write) {
             write_fact(&fact, out)?;
         }

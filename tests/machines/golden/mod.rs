@@ -1,5 +1,6 @@
-//! Golden scripts: a situation, written as commands, and what happened. `golden/README.md` lists the commands. Scripts that send
-//! requests to brokers and controllers have one runner, `cluster`. Those that call the functions of one part have a runner of their own.
+//! Golden scripts, each of which pairs a sequence of commands with the expected output. `golden/README.md` lists the commands.
+//! Scripts that send requests to brokers and controllers share the `cluster` runner, while scripts that call one component directly
+//! have their own runners.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 

@@ -1,5 +1,5 @@
-//! Scripts for the metadata quorum: its messages lie on a desk until the script delivers or drops them, and each server's
-//! clock goes when the script says so.
+//! Runs golden scripts for the metadata quorum. Messages stay queued until the script delivers or drops them, and each server's
+//! clock only advances when the script advances it.
 
 use std::fmt::Write as _;
 
@@ -28,12 +28,12 @@ impl Runner {
         Self { quorum: quiet_quorum(3) }
     }
 
-    /// What happened since the last command.
+    /// Returns the events and responses since the last command.
     fn report(&mut self, is_start: bool) -> String {
         let mut out = String::new();
         for event in std::mem::take(&mut self.quorum.events) {
             if is_start && matches!(event.fact, Fact::Raft(RaftFact::VotersChanged { .. })) {
-                continue; // every start tells who votes
+                continue; // every startup reports the voters
             }
             if let Some(reply) = event_line(&event.fact) {
                 writeln!(out, "{}: {reply}", event.process).expect("a String takes all");
@@ -48,7 +48,7 @@ impl Runner {
         out
     }
 
-    /// `quorum k1 k2 k3 prevote=off`: who votes, under which rules.
+    /// Handles `quorum k1 k2 k3 prevote=off`, which sets the voters and the protocol variants.
     fn set_up(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let mut voters = Vec::new();
         while let Some(name) = args.next_pos() {
@@ -65,7 +65,8 @@ impl Runner {
         Ok(())
     }
 
-    /// `deliver`, `deliver k1 k2`: all that lies on the desk and what follows from it, or what is from the one to the other.
+    /// Handles `deliver`, which delivers all queued messages and those that they trigger, and `deliver k1 k2`, which delivers only
+    /// the messages from k1 to k2.
     fn deliver(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let Some((from, to)) = link(args)? else {
             self.quorum.deliver_all();
@@ -81,7 +82,7 @@ impl Runner {
         self.quorum.in_flight.extract_if(.., |letter| letter.from == from && letter.to == to).collect()
     }
 
-    /// `elapse k1 100ms`, `elapse k1 to-deadline`: one clock goes on.
+    /// Handles `elapse k1 100ms` and `elapse k1 to-deadline`, which advance one server's clock.
     fn elapse(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let who = process_of(args.next_pos())?;
         let span = match args.next_pos().ok_or("how long?")? {
@@ -92,7 +93,8 @@ impl Runner {
         Ok(())
     }
 
-    /// `damage k1 log 117`, `damage k1 snapshot 60`: on its disk one bit of that byte is another, in the newest such file.
+    /// Handles `damage k1 log 117` and `damage k1 snapshot 60`, which flip one bit of that byte in the server's newest log or
+    /// snapshot file.
     fn damage(&mut self, args: &mut ArgumentConsumer<'_>) -> Outcome<()> {
         let who = process_of(args.next_pos())?;
         let is_log = args.next_pos().ok_or("the log or the snapshot?")? == "log";
@@ -121,7 +123,7 @@ impl Runner {
         self.quorum.leader().and_then(|leader| self.quorum.raft(leader)).map(RaftNode::epoch).unwrap_or_default()
     }
 
-    /// Each server's role, log and committed end.
+    /// Formats each server's role, log and high watermark.
     fn picture(&self) -> String {
         let mut out = String::new();
         for (who, server) in self.quorum.nodes() {
@@ -206,7 +208,7 @@ impl goldenscript::Runner for Runner {
     }
 }
 
-/// `k4`, or `k4/d2` with its directory.
+/// Parses a voter such as `k4`, or `k4/d2` to include its directory ID.
 fn voter_key(text: &str) -> Outcome<VoterKey> {
     let (name, directory) = text.split_once("/d").map_or((text, None), |(name, directory)| (name, Some(directory)));
     Ok(VoterKey { voter: process_of(Some(name))?, directory: directory.map(str::parse).transpose()?.map(DirectoryId) })
@@ -226,7 +228,7 @@ fn set(facts: &VoterSetFacts) -> String {
     format!("voters {} since {} {}", names.join(" "), facts.epoch, facts.offset)
 }
 
-/// The facts that a script tells; what a log writes is told by its end.
+/// Formats the events that scripts print. Log writes are only shown through the log end offset.
 fn event_line(fact: &Fact) -> Option<String> {
     Some(match fact {
         Fact::Raft(RaftFact::QuorumRoleChanged { role, epoch, leader }) => match (role, leader) {

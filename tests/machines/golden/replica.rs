@@ -1,5 +1,5 @@
-//! Replication: up to three replicas of one partition, moved by hand: who leads, who fetches, what the controller answers. They know
-//! only what a command passes to them.
+//! Runs golden scripts for replication with up to three replicas of one partition. The script decides which replica leads, which
+//! replica fetches, and how the controller responds. The replicas only learn what a command passes to them.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 
@@ -32,7 +32,7 @@ mod print;
 use print::line;
 
 const PARTITION: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
-/// The brokers, and the committed truth.
+/// The brokers and the committed partition state.
 struct Stage {
     brokers: BTreeMap<BrokerId, Seat>,
     members: Membership,
@@ -43,7 +43,7 @@ struct Stage {
     output: String,
 }
 
-/// One broker.
+/// One broker's state.
 struct Seat {
     disk: SimDisk,
     replica: Partition,
@@ -179,7 +179,7 @@ impl Stage {
         Arc::new(ReplicaSetup { me, lag_time_max, variants: self.variants, rules })
     }
 
-    /// Does something at one broker and tells what it said.
+    /// Runs `act` on one broker and prints the resulting events.
     fn turn<T>(&mut self, who: BrokerId, act: impl FnOnce(&mut Seat, &Membership, &mut Context<'_>) -> T) -> T {
         let mut seat = self.brokers.remove(&who).unwrap();
         let mut disk = std::mem::take(&mut seat.disk);
@@ -227,7 +227,7 @@ impl Stage {
         }
     }
 
-    /// The leader whom the follower believes in answers.
+    /// Sends a follower's fetch to the broker that the follower considers the leader.
     fn fetch(&mut self, who: BrokerId, epoch: Option<LeaderEpoch>, is_lost: bool) -> Outcome<()> {
         let seat = &self.brokers[&who];
         let leader = seat.replica.followed_leader().ok_or("it follows no leader")?;
@@ -275,7 +275,7 @@ impl Stage {
         Ok(())
     }
 
-    /// The older rules: one question about the last epoch after another, until the follower may fetch.
+    /// Reconciles a follower's log under the older rules, which query one leader epoch at a time until the follower can fetch.
     fn align(&mut self, who: BrokerId) -> Outcome<()> {
         loop {
             let replica = &self.brokers[&who].replica;

@@ -1,4 +1,4 @@
-//! The commands of the scripts of replication that only ask a replica.
+//! The read-only commands of the replication scripts.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::{Stage, item};
 use crate::golden::scripts::{Outcome, broker_of};
 
 impl Stage {
-    /// Answers one of them.
+    /// Runs a read-only command and prints its result.
     pub(super) fn look(&mut self, command: &str, args: &mut goldenscript::ArgumentConsumer<'_>) -> Outcome<()> {
         match command {
             "low" => {

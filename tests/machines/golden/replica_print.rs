@@ -1,4 +1,4 @@
-//! What the scripts of replication show: every replica as its broker has it, and the facts.
+//! Formats replica states and events for the output of replication scripts.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use tribunal::replica::Role;
 use super::Stage;
 
 impl Stage {
-    /// A line for each replica.
+    /// Prints one line for each replica.
     pub(super) fn state(&mut self) {
         for (who, seat) in &self.brokers {
             let replica = &seat.replica;
@@ -28,7 +28,7 @@ impl Stage {
     }
 }
 
-/// What the scripts show of a fact.
+/// Formats an event for script output.
 pub(super) fn line(fact: &Fact) -> Option<String> {
     Some(match fact {
         Fact::Log(LogFact::RecordsAppended { batch, .. }) => format!("appended {} of {}", batch.base, batch.leader_epoch),

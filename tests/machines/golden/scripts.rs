@@ -1,4 +1,4 @@
-//! What the runners of golden scripts share: which scripts are run, and the words that all of them read alike.
+//! Helpers that all golden script runners share, for discovering scripts and parsing arguments.
 
 use std::error::Error;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -12,17 +12,17 @@ use tribunal::time::{Duration, Timestamp};
 
 use crate::golden::commands::{Process, Span};
 
-/// What comes of a command: a script that is not understood fails with the reason.
+/// The result of a command. An invalid command fails the script with an error message.
 pub type Outcome<T> = Result<T, Box<dyn Error>>;
 
-/// Runs every script of a folder of `tests/machines/golden`, each with a new runner, and lists all that failed.
+/// Runs every script in a subdirectory of `tests/machines/golden` with a fresh runner, and lists all failures.
 pub fn run_all<R: goldenscript::Runner>(folder: &str, runner: impl Fn() -> R) {
     let files = std::fs::read_dir(format!("machines/golden/{folder}")).expect("the folder of scripts is there");
     let name = |file: std::io::Result<std::fs::DirEntry>| file.expect("readable").file_name().to_string_lossy().into_owned();
     let mut scripts: Vec<String> = files.map(name).collect();
     scripts.sort();
     assert!(!scripts.is_empty(), "the scripts of {folder} are found");
-    // A script whose output differs panics; the others are run all the same.
+    // A script panics if its output differs, so catch the panic and run the remaining scripts.
     let run = |name: &String| {
         let run = || goldenscript::run(&mut runner(), format!("machines/golden/{folder}/{name}"));
         catch_unwind(AssertUnwindSafe(run))
@@ -32,12 +32,12 @@ pub fn run_all<R: goldenscript::Runner>(folder: &str, runner: impl Fn() -> R) {
     assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
-/// `b1` is a broker, `k1` a controller.
+/// Parses a process name, such as `b1` for a broker or `k1` for a controller.
 pub fn process_of(word: Option<&str>) -> Outcome<ProcessId> {
     Ok(word.ok_or("a server is expected")?.parse::<Process>()?.0)
 }
 
-/// `b1`.
+/// Parses a broker name such as `b1`.
 pub fn broker_of(word: Option<&str>) -> Outcome<BrokerId> {
     match process_of(word)? {
         ProcessId::Broker(broker) => Ok(broker),
@@ -45,29 +45,30 @@ pub fn broker_of(word: Option<&str>) -> Outcome<BrokerId> {
     }
 }
 
-/// `20ms`.
+/// Parses a duration such as `20ms`.
 pub fn span_of(word: Option<&str>) -> Outcome<Duration> {
     Ok(word.ok_or("a span of time is expected")?.parse::<Span>()?.0)
 }
 
-/// The words that are left.
+/// Returns the remaining positional arguments.
 pub fn rest(args: &mut ArgumentConsumer<'_>) -> Vec<String> {
     std::iter::from_fn(|| args.next_pos().map(str::to_owned)).collect()
 }
 
-/// An error code by Kafka's name of it.
+/// Parses an error code from its Kafka name.
 pub fn code_of(name: &str) -> Outcome<ErrorCode> {
     Ok(*ErrorCode::ALL.iter().find(|code| code.name() == name).ok_or_else(|| format!("no such code: {name}"))?)
 }
 
-/// A producer's batch of one record, which has no key.
+/// Builds a producer batch with one record that has no key.
 pub fn batch_of_one(value: &str) -> Bytes {
     let mut builder = BatchBuilder::new(Timestamp::RUN_START);
     builder.append(Timestamp::RUN_START, None, Some(value.as_bytes()), &[]);
     builder.build()
 }
 
-/// The page on which people look a command up has all that the scripts use, under the heading of their folder or of all servers.
+/// The README must document every command that the scripts use, either in the section for the script's directory or in the shared
+/// section.
 #[test]
 fn every_command_is_on_the_page() {
     let page = std::fs::read_to_string("machines/golden/README.md").expect("the page is there");
@@ -77,12 +78,12 @@ fn every_command_is_on_the_page() {
         std::fs::read_dir("machines/golden").expect("the scripts are there").flatten().filter(|entry| entry.path().is_dir())
     {
         let name = folder.file_name().to_string_lossy().into_owned();
-        let is_about = |heading: &str| heading.split(", ").any(|part| part == name) || heading == "Every folder with servers";
+        let is_about = |heading: &str| heading.split(", ").any(|part| part == name) || heading == "Shared commands";
         let text: String = sections.iter().filter(|(heading, _)| is_about(heading)).map(|(_, text)| *text).collect();
         for script in std::fs::read_dir(folder.path()).expect("a folder of scripts").flatten() {
             let script = std::fs::read_to_string(script.path()).expect("a script");
             let blocks = script.split("\n---\n").map(|block| block.rsplit("\n\n").next().unwrap_or(block));
-            // The last part is an output, after which no command stands.
+            // The last part of a script is expected output and is not followed by a command.
             let mut commands: Vec<&str> = blocks.flat_map(str::lines).collect();
             let after =
                 script.rsplit("\n---\n").next().map_or(0, |last| last.rsplit("\n\n").next().unwrap_or(last).lines().count());

@@ -1,5 +1,6 @@
-//! Laws of the coordinator's assignors: every wanted partition has one reader who wants it; `uniform` is as equal as any plan
-//! can be, and no plan as equal moves fewer partitions (all plans of small groups are tried); `range` is fair topic by topic.
+//! Property tests for the coordinator's assignors. Every subscribed partition is assigned to exactly one subscriber. `uniform` is
+//! optimally balanced and, among equally balanced assignments, moves the fewest partitions (verified by brute force for small
+//! groups). `range` is balanced within each topic.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 
 use tribunal_tests::cases;
 
-/// A group: for each topic its partitions, for each member which topics it wants, for each partition who had it.
+/// A test group, defined by each topic's partition count, each member's subscriptions, and each partition's previous owner.
 #[derive(Clone, Debug)]
 struct Case {
     partitions: Vec<u32>,
@@ -51,7 +52,7 @@ fn spec(case: &Case) -> AssignmentSpec {
     AssignmentSpec { members, topics }
 }
 
-/// Each wanted partition once, to a subscribed member, in order.
+/// Asserts that each subscribed partition is assigned exactly once, to a subscriber, and in sorted order.
 fn assert_valid(spec: &AssignmentSpec, plan: &[Vec<TopicPartition>]) {
     assert_eq!(plan.len(), spec.members.len());
     let mut given = BTreeSet::new();
@@ -70,7 +71,7 @@ fn wanted(spec: &AssignmentSpec) -> Vec<TopicPartition> {
     topics.flat_map(|(topic, count)| (0..*count).map(|index| TopicPartition::new(*topic, PartitionIndex(index)))).collect()
 }
 
-/// The sum of the squares of the loads, and how many partitions leave a member that had them and wants them still.
+/// Returns the sum of the squared loads and the number of partitions taken from members that still subscribe to them.
 fn cost(spec: &AssignmentSpec, plan: &[Vec<TopicPartition>]) -> (usize, usize) {
     let squares = plan.iter().map(|share| share.len() * share.len()).sum();
     let moved = spec.members.iter().zip(plan).map(|(member, share)| {
@@ -80,7 +81,7 @@ fn cost(spec: &AssignmentSpec, plan: &[Vec<TopicPartition>]) -> (usize, usize) {
     (squares, moved.sum())
 }
 
-/// The least cost of all plans there are.
+/// Returns the minimum cost over all possible assignments.
 fn least(spec: &AssignmentSpec, left: &[TopicPartition], plan: &mut Vec<Vec<TopicPartition>>) -> (usize, usize) {
     let Some((next, rest)) = left.split_first() else { return cost(spec, plan) };
     let mut best = (usize::MAX, usize::MAX);

@@ -1,4 +1,4 @@
-//! A checkpoint is replaced whole, wherever the process is killed and the power fails.
+//! Tests that a checkpoint is replaced atomically, no matter when the process is killed and the power fails.
 
 use proptest::collection::btree_map;
 use proptest::prelude::*;
@@ -32,7 +32,7 @@ proptest! {
         bench.killed_turn(killed_after, |cx| write(FILE, &new, Switch::On, cx));
         bench.disk.lose_power_but(|unsynced| unsynced.min(keep));
         let found = bench.turn(|cx| read(FILE, cx)).expect("it is whole");
-        let is_done = killed_after >= 5; // delete, append, sync, rename, sync the folder
+        let is_done = killed_after >= 5; // delete, append, sync, rename, sync the directory
         prop_assert_eq!(&found, if is_done { &new } else { &old });
     }
 }

@@ -1,4 +1,4 @@
-//! The cleaner against its one promise: a reader ends with the same state as before, from any offset.
+//! Tests the cleaner's guarantee that a consumer starting at any offset reaches the same final state as without compaction.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,8 @@ const DELETE_RETENTION_MS: i64 = 1_000;
 
 #[derive(Clone, Debug)]
 enum Op {
-    /// A batch: a key and whether it is a tombstone, of each record; and whether it is packed, and by an idempotent producer.
+    /// Appends a batch. Each record has a key and a tombstone flag, and the batch may be compressed or come from an idempotent
+    /// producer.
     Append {
         records: Vec<(u8, bool)>,
         is_packed: bool,
@@ -31,7 +32,7 @@ enum Op {
         high_watermark: u8,
     },
     Crash,
-    /// The process dies after so many effects of a cleaning, and starts again.
+    /// Kills the process after this many effects of a cleaning, and restarts it.
     KilledCleaning(u32),
     DeleteRecords(u8),
 }
@@ -56,9 +57,9 @@ struct Trial {
     log: PartitionLog,
     config: TopicConfig,
     written: u32,
-    /// Every record that was ever written: its key, and its value with a number of its own.
+    /// Every record ever written, as a key and a uniquely numbered value.
     rows: Vec<(Bytes, Option<Bytes>)>,
-    /// Of the idempotent producer's next record.
+    /// The sequence number of the idempotent producer's next record.
     sequence: u32,
 }
 
@@ -137,7 +138,7 @@ impl Trial {
         }
     }
 
-    /// Everything that can be read, by its offset.
+    /// Returns all readable records, indexed by offset.
     fn read(&mut self) -> BTreeMap<u64, (Bytes, Option<Bytes>)> {
         let log = &self.log;
         let read = self.bench.turn(|cx| log.read(log.start_offset(), Offset(u64::MAX), u32::MAX, cx)).expect("it is all there");
@@ -200,7 +201,8 @@ proptest! {
         }
     }
 
-    /// Who comes within `delete.retention.ms` after a tombstone was first cleaned sees it: only superseded ones go before.
+    /// A consumer that reads within `delete.retention.ms` of a tombstone's first cleaning sees the tombstone. Only superseded
+    /// tombstones are removed earlier.
     #[test]
     fn a_tombstone_is_seen_for_its_time(ops in vec(op(), 1..60)) {
         let mut trial = Trial::new();

@@ -1,5 +1,5 @@
-//! Laws of the consumer, whatever refuses, breaks or moves: as long as no leader forgets what it showed, the application is
-//! given every record from its start on, in offset order, each exactly once.
+//! Property tests for the consumer under errors, connection failures and leader changes. As long as no leader loses records that it
+//! has exposed, the application receives every record from its starting offset exactly once and in order.
 
 use std::sync::Arc;
 
@@ -24,18 +24,18 @@ use tribunal_tests::desk::{self, ME};
 
 const PARTITIONS: u32 = 2;
 
-/// What the world does next.
+/// The next action of the simulated environment.
 #[derive(Clone, Debug)]
 enum Deed {
-    /// A leader appends a batch of this many records.
+    /// The leader appends a batch with this many records.
     Append { partition: u32, records: u32 },
-    /// Another broker leads the partition.
+    /// Another broker becomes the partition's leader.
     Elect { partition: u32 },
-    /// The oldest unanswered request is answered as it should be.
+    /// The oldest pending request gets a correct response.
     Answer,
-    /// The oldest unanswered request is refused.
+    /// The oldest pending request fails with this error.
     Refuse(ErrorCode),
-    /// The oldest unanswered Fetch answer carries a damaged batch.
+    /// The response to the oldest pending Fetch request contains a corrupt batch.
     Damage,
     /// A connection is reset.
     Reset { broker: u16 },
@@ -65,7 +65,7 @@ fn deeds() -> impl Strategy<Value = Vec<Deed>> {
     proptest::collection::vec(deed, 1..150)
 }
 
-/// The one true log of a partition, and who leads it.
+/// A partition's authoritative log and its current leader.
 #[derive(Clone, Debug, Default)]
 struct Log {
     batches: Vec<(Offset, Offset, LeaderEpoch, Bytes)>,
@@ -215,7 +215,7 @@ impl World {
         }));
     }
 
-    /// One batch at a time; the leader fences as it should.
+    /// Serves a fetch with at most one batch, applying leader epoch fencing as a real leader would.
     fn fetched(&mut self, to: BrokerId, item: &FetchPartition, refusal: Option<ErrorCode>, is_damaged: bool) -> FetchedPartition {
         let partition = item.partition.partition.0;
         let log = self.log(partition);
@@ -290,7 +290,7 @@ proptest! {
         for deed in &deeds {
             world.act(deed);
         }
-        // Then all is well for a while: whatever there is gets read.
+        // Finish with a fault-free period so that the consumer reads all remaining records.
         for _ in 0..400 {
             world.act(&Deed::Answer);
             world.wait(Duration::from_millis(5));

@@ -1,6 +1,8 @@
-//! Laws of a group of the consumer protocol (KIP-848), whatever members do: join, leave, fall silent, return, subscribe to other topics, or
-//! miss an answer, whichever broker coordinates it, and whatever happens to the topics: no two members own one partition, epochs only rise, replay of what
-//! was written makes the same group (all three asserted at every step), and when it is quiet, the group converges.
+//! Property tests for groups that use the consumer protocol (KIP-848). Members join, leave, go silent, return, change subscriptions
+//! and miss responses, while the coordinator moves and topics change.
+//!
+//! Every step asserts that no partition has two owners, that epochs only increase, and that replaying the written records rebuilds
+//! the same group. Once the changes stop, the group must converge.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,7 +23,7 @@ const TOPICS: [&str; 3] = ["orders", "orders-eu", "payments"];
 
 #[derive(Clone, Copy, Debug)]
 enum Happening {
-    /// A heartbeat; `adopts`: after the member has adopted its assignment. Joins when it is no member.
+    /// Sends a heartbeat, joining the group if necessary. If `adopts` is true, the member adopts its assignment first.
     Beat {
         client: usize,
         adopts: bool,
@@ -76,15 +78,15 @@ fn happenings() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// A process that reads.
+/// A simulated consumer process.
 #[derive(Clone, Default)]
 struct Client {
     life: u32,
     instance: Option<InstanceId>,
     epoch: i32,
-    /// What it reads.
+    /// The partitions that the consumer is reading.
     owned: BTreeSet<TopicPartition>,
-    /// Its assignment.
+    /// The partitions that are assigned to the consumer.
     assigned: BTreeSet<TopicPartition>,
     topics: Vec<String>,
     pattern: Option<String>,
@@ -159,7 +161,8 @@ impl World {
     fn answered(&mut self, index: usize, answer: Result<ConsumerGroupHeartbeatResponse, ErrorCode>, is_lost: bool) {
         let client = &mut self.clients[index];
         if is_lost {
-            // It said that it owns no more than this: until the next answer it must not take more, whatever the last one said.
+            // The member has reported its owned partitions, so it must not take more until the next response, regardless of the
+            // previous response.
             let Client { assigned, owned, .. } = client;
             assigned.retain(|partition| owned.contains(partition));
             client.says_everything = true;
@@ -239,14 +242,14 @@ impl World {
         self.check();
     }
 
-    /// Whether the coordinator has led the member on, and the answer was lost.
+    /// Returns whether the coordinator has advanced the member's epoch but the response was lost.
     fn is_behind(&self, index: usize) -> bool {
         let client = &self.clients[index];
         let member = self.desk.group.members().get(&Self::id(index, client));
         member.is_some_and(|member| member.current.epoch > client.epoch)
     }
 
-    /// What a member reads is held for it, as long as the coordinator knows it.
+    /// Asserts that the coordinator reserves the partitions that a member is reading, for as long as the member is in the group.
     fn check(&self) {
         for (index, client) in self.clients.iter().enumerate() {
             let id = Self::id(index, client);
@@ -258,7 +261,7 @@ impl World {
         }
     }
 
-    /// Nothing more goes wrong: all members return, report what they own and adopt their assignment.
+    /// Runs without faults until all members have returned, reported their owned partitions, and adopted their assignments.
     fn settle(&mut self) {
         for _ in 0..40 {
             for index in 0..CLIENTS {

@@ -1,4 +1,4 @@
-//! Laws of the controller: whatever brokers, leaders and clients ask, and whenever it crashes.
+//! Property tests for the controller under arbitrary requests from brokers, leaders and clients, and under arbitrary crashes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use tribunal_tests::{Server, TestDisk, cases};
 
 const ME: ProcessId = ProcessId::Controller(1);
 
-/// What happens next.
+/// A generated test action.
 #[derive(Clone, Debug)]
 enum Happening {
     Register { broker: u16, life: u32, is_clean: bool },
@@ -79,7 +79,7 @@ fn happenings() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// A controller, and what its trace says of the cluster.
+/// A controller together with the cluster state that its trace describes.
 struct Trial {
     server: Server<Controller>,
     epochs: BTreeMap<BrokerId, BrokerEpoch>,
@@ -117,7 +117,7 @@ impl Trial {
         }
     }
 
-    /// The facts about a partition are sound, and never older than the ones before.
+    /// Asserts that a partition's reported state is consistent and no older than its previous state.
     fn hear(&mut self, partition: TopicPartition, now: &Arc<PartitionFacts>) {
         let replicas: BrokerSet = now.replicas.iter().copied().collect();
         assert!(replicas.covers(now.isr.union(now.elr)), "{now:?}");
@@ -194,7 +194,7 @@ impl Trial {
         }
     }
 
-    /// What operators want, and what brokers ask besides.
+    /// Applies an admin operation or one of the remaining broker requests.
     fn operate(&mut self, happening: &Happening) {
         let timeout = Duration::from_secs(1);
         let topic = |name: &u8| format!("t{name}");
@@ -249,7 +249,7 @@ impl Trial {
         Some((partition, NamedPartition { topic, partition: partition.partition }))
     }
 
-    /// The leader of some partition proposes some of its replicas.
+    /// Makes the leader of a random partition propose a subset of its replicas as the ISR.
     fn alter(&mut self, index: prop::sample::Index, isr: u64, is_stale: bool) {
         let all: Vec<_> = self.server.machine.image().partitions().map(|(id, facts)| (id, Arc::clone(facts))).collect();
         let Some((partition, facts)) = (!all.is_empty()).then(|| index.get(&all).clone()) else { return };
@@ -262,7 +262,7 @@ impl Trial {
         self.ask(ProcessId::Broker(leader), AlterPartitionRequest { broker: leader, broker_epoch, partitions: vec![item] }.into());
     }
 
-    /// Dies, in the middle of its next write if it has one, and comes back.
+    /// Crashes and restarts the controller. If a write is pending, the crash happens in the middle of it.
     fn crash(&mut self, after_effects: Option<u32>, power: bool) {
         if let (Some(effects), Some(due)) = (after_effects, self.server.machine.next_deadline()) {
             self.server.kill_after(Some(effects));
@@ -277,7 +277,7 @@ impl Trial {
         self.step(Input::Started);
     }
 
-    /// After a quiet moment the emitted facts are the present state.
+    /// Asserts that, after a short idle period, the emitted events match the current state.
     fn assert_told_is_true(&mut self) {
         self.pass(Duration::from_millis(3));
         let image = self.server.machine.image();
@@ -304,14 +304,15 @@ fn set(topic: String, key: &str, value: String) -> Request {
     IncrementalAlterConfigsRequest { changes: vec![change] }.into()
 }
 
-/// A fenced broker leads nothing, and is in an ISR only as its last member, where eligible replicas are off. Who lost a
-/// disk leads nothing that lay on it. Eligible replicas are kept only while the ISR is too small.
+/// Asserts the invariants for unavailable brokers. A fenced broker leads no partition, and stays in an ISR only as its last member
+/// when eligible leader replicas are disabled. A broker that lost a disk leads no partition from that disk. Eligible leader
+/// replicas are only kept while the ISR is too small.
 fn assert_fenced_brokers_are_out(image: &MetadataImage) {
     let has_elr = image.variants(Variants::default()).elr.is_on();
     for (partition, facts) in image.partitions() {
         assert!(facts.leader.is_none_or(|leader| image.is_alive(leader)), "{partition}: {facts:?}");
         assert!(facts.leader.is_none_or(|leader| !image.is_offline(leader, partition)), "{partition}: {facts:?}");
-        // A move called off uncleanly takes a replica to be in sync that may not be there.
+        // An unclean cancellation of a reassignment may put an offline replica into the ISR.
         let is_last = facts.isr.len() == 1 && (!has_elr || facts.leader.is_none());
         assert!(is_last || facts.isr.iter().all(|broker| image.is_alive(broker)), "{partition}: {facts:?}");
         assert!(has_elr || facts.elr.is_empty(), "{partition}: {facts:?}");
@@ -319,7 +320,7 @@ fn assert_fenced_brokers_are_out(image: &MetadataImage) {
     }
 }
 
-/// A snapshot stands for the log, and what it changes leads from any image to this one.
+/// Asserts that a snapshot is equivalent to the log, and that its delta transforms any other image into this image.
 fn assert_snapshot_stands_for_it(image: &MetadataImage) {
     let records: Vec<_> = image.to_records().iter().map(MetadataRecord::encode).collect();
     let copy = MetadataImage::from_snapshot(image.end(), &records).expect("what was just written");

@@ -1,7 +1,8 @@
-//! What a record costs does not depend on how many there are already.
+//! Tests that the cost of a record does not depend on the size of the log.
 //!
-//! The same ten seconds of a quiet cluster without luck, once after a little data and once after much: a record every 20 ms is sent,
-//! replicated, acknowledged and read. Everything that happens must happen as often.
+//! The test runs the same ten seconds twice on a quiet cluster without randomness, first with a small log and then with a large
+//! log. Every 20 ms, a record is sent, replicated, acknowledged and consumed. Each kind of event must occur equally often in both
+//! runs.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +13,12 @@ use tribunal::sim::host::{RunOptions, Session};
 use tribunal::time::Instant;
 
 const TEXT: &str = include_str!("../../data/cost.toml");
-/// Records a second while it gets its data.
+/// The number of records per second while the log is being filled.
 const BULK_RATE: u64 = 50_000;
 const FROM: Instant = Instant(30_000_000);
 const TO: Instant = Instant(40_000_000);
 
-/// What the end of a segment brings: how many ends fall into the ten seconds depends on how full the last one was.
+/// The events that a segment roll causes. They are excluded because the number of rolls depends on how full the last segment was.
 const ENDS_OF_SEGMENTS: [&str; 4] = ["SegmentRolled", "LogFlushed", "RecoveryPointsCheckpointed", "IndexProbed"];
 
 fn scenario(records: u64) -> Scenario {
@@ -26,7 +27,7 @@ fn scenario(records: u64) -> Scenario {
     Scenario::read(&text, "cost").expect("it is well formed")
 }
 
-/// How often what happened in the ten seconds, and how many records there were by then.
+/// Returns the event counts for the ten seconds, and the total number of records at that point.
 fn ten_seconds_after(records: u64) -> (BTreeMap<String, u64>, u64) {
     let mut session = Session::new(&scenario(records), &RunOptions::of(1));
     let mut committed = 0;
@@ -44,7 +45,7 @@ fn ten_seconds_after(records: u64) -> (BTreeMap<String, u64>, u64) {
     (counts, committed)
 }
 
-/// What an event counts as; heartbeats and questions about the metadata beat in a time of their own, and count as nothing.
+/// Returns the name to count an event under. Heartbeats and metadata requests run on their own timers and are not counted.
 fn name(fact: &Fact) -> Option<String> {
     let Fact::Network(network) = fact else { return Some(fact.name().to_owned()) };
     let NetworkFact::MessageSent { message, .. } = network else { return None };

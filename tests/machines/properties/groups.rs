@@ -1,6 +1,6 @@
-//! The law of the coordinator: what it knows is what it wrote. After any requests, in any order and at any pace, a coordinator that
-//! reads `__consumer_offsets` from the start tells the same offsets, the same groups of the consumer protocol, and the same classic
-//! groups, but for what never survives a fail-over: a rebalance under way, which falls back to the generation before.
+//! Tests that the group coordinator's state is fully determined by its log. After any sequence of requests, a coordinator that
+//! replays `__consumer_offsets` must report the same offsets, consumer protocol groups and classic groups. The exception is a
+//! rebalance in progress, which never survives a failover and falls back to the previous generation.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use tribunal_tests::{Answer, Cluster, cases};
 const BROKER: ProcessId = ProcessId::Broker(BrokerId(1));
 const GROUPS: [&str; 2] = ["g1", "g2"];
 
-/// Something that happens to a group; the second number is the member. Members 0 and 1 have static names in the first group.
+/// An action on a group, where the second number identifies the member. In the first group, members 0 and 1 are static members.
 #[derive(Clone, Debug)]
 enum Step {
     Join { at: (usize, usize), is_new: bool },
@@ -54,7 +54,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
     prop::collection::vec(step, 1..60)
 }
 
-/// What a member knows of itself.
+/// A member's view of its own state.
 #[derive(Clone, Default)]
 struct Known {
     id: MemberId,
@@ -69,7 +69,7 @@ struct World {
     seen: usize,
 }
 
-/// The description of all groups.
+/// A snapshot of all groups and their offsets.
 #[derive(Debug, PartialEq)]
 struct Picture {
     offsets: Vec<Vec<FetchedOffset>>,
@@ -103,7 +103,7 @@ impl World {
         world
     }
 
-    /// The coordinator serves.
+    /// Waits until the coordinator is serving requests.
     fn await_coordinator(&mut self) {
         for _ in 0..400 {
             let probe = OffsetFetchRequest { group: group(0), member: None, partitions: None, require_stable: false };
@@ -116,7 +116,7 @@ impl World {
         panic!("no coordinator");
     }
 
-    /// Asks, and waits for the answer.
+    /// Sends a request and waits for the response.
     fn put(&mut self, request: Request) -> CorrelationId {
         let requested = self.cluster.ask(BROKER, request);
         self.cluster.run(Duration::from_millis(4));
@@ -172,7 +172,7 @@ impl World {
         }
     }
 
-    /// A member does something in its own name.
+    /// Performs an action on behalf of a member.
     fn act(&mut self, at: (usize, usize), step: &Step) {
         let known = self.members.entry(at).or_default().clone();
         let (group, member, instance, epoch) = (group(at.0), known.id.clone(), instance(at), known.epoch);
@@ -194,7 +194,7 @@ impl World {
         self.ask(at, request);
     }
 
-    /// The description of all groups at one moment; after it the coordinator dies if it is the `last` one.
+    /// Takes a snapshot of all groups. If `is_last` is true, the coordinator crashes immediately afterward.
     fn picture(&mut self, is_last: bool) -> Picture {
         let requested: Vec<[CorrelationId; 3]> = (0..GROUPS.len())
             .map(|index| {
@@ -275,7 +275,7 @@ fn live(at: (usize, usize), epoch: i32) -> ConsumerGroupHeartbeatRequest {
     }
 }
 
-/// Whether a classic group is as it was written: a rebalance under way is in no log.
+/// Returns whether a group's state is fully persisted. A classic rebalance in progress is never written to the log.
 fn is_settled(group: &DescribedGroup) -> bool {
     group.kind == GroupKind::Consumer || matches!(group.state, GroupState::Stable | GroupState::Empty)
 }
@@ -290,7 +290,7 @@ proptest! {
             world.take(step);
         }
         let before = world.picture(true);
-        // Started anew, it has nothing but its log.
+        // After the restart, the coordinator has only its log to rebuild from.
         world.cluster.start(BROKER);
         world.await_coordinator();
         let after = world.picture(false);

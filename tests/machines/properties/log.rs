@@ -1,4 +1,4 @@
-//! A log against the plainest model of one, a list of records, through appends, cuts, crashes and power failures.
+//! Compares a log with a simple list of records under appends, truncations, crashes and power failures.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -34,7 +34,7 @@ enum Op {
     Crash,
     CleanRestart,
     PowerFailure(Vec<Index>),
-    /// The process is killed after so many effects of the operation.
+    /// Kills the process after this many effects of the operation.
     Killed(u32, Box<Op>),
 }
 
@@ -58,7 +58,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// One record as the model has it.
+/// A record in the reference model.
 #[derive(Clone, Debug, PartialEq)]
 struct Row {
     epoch: LeaderEpoch,
@@ -78,7 +78,7 @@ impl Model {
         self.start + self.rows.len() as u64
     }
 
-    /// Forgets what comes after `end`, which the log answered with; it must be the end of a batch.
+    /// Truncates the model at `end`, which the log returned and which must be a batch boundary.
     fn cut(&mut self, end: Offset) {
         assert!(end.0 >= self.start && end.0 <= self.end(), "{end} of {}..{}", self.start, self.end());
         self.rows.truncate(usize::try_from(end.0 - self.start).expect("small"));
@@ -126,7 +126,7 @@ impl Trial {
         }));
     }
 
-    /// Does one operation on the log, and the same on a copy of the model.
+    /// Applies an operation to the log and to a copy of the model.
     fn act(&mut self, op: &Op, killed: Option<u32>) -> Model {
         let mut after = self.model.clone();
         let (epoch, base) = (self.epoch, self.log.end_offset());
@@ -213,7 +213,7 @@ impl Trial {
                 let before = self.model.clone();
                 let after = self.act(op, Some(*effects));
                 self.recover(false);
-                // Whatever happened of it, the log is a prefix of what it was or of what it was to become.
+                // However far the operation got, the log is a prefix of either its old or its new contents.
                 let is_new = self.log.start_offset().0 == after.start && after.end() >= before.end();
                 self.model = if is_new { after } else { before };
                 if self.log.start_offset().0 != self.model.start {
@@ -239,7 +239,7 @@ impl Trial {
         self.model.cut(self.log.end_offset());
     }
 
-    /// Compares all answers of the log with the model.
+    /// Compares the results of all log queries with the model.
     fn judge(&mut self) {
         let (log, model) = (&self.log, &self.model);
         assert_eq!((log.start_offset().0, log.end_offset().0), (model.start, model.end()));
@@ -270,7 +270,7 @@ impl Trial {
     }
 }
 
-/// An index file says of a recovered log what a scan of it says: recovery changes nothing the second time.
+/// Asserts that a recovered log's index agrees with a scan of the log, so that a second recovery changes nothing.
 fn assert_recovery_is_stable(trial: &mut Trial) {
     trial.recover(false);
     let once = trial.bench.disk.clone();
@@ -314,7 +314,7 @@ proptest! {
         let log = match recovered {
             Ok(log) => log,
             Err(why) => {
-                // The base offset lies outside the checksum: a sound batch that is another than its file's name says.
+                // The checksum does not cover the base offset, so a valid batch can disagree with its segment's file name.
                 prop_assert!(why.to_string().contains("begins with offset"), "{why}");
                 let segments = |disk: &SimDisk| -> Vec<_> {
                     disk.list_all().into_iter().filter(|(path, _)| path.name.segment_base().is_some()).collect()

@@ -1,4 +1,4 @@
-//! Laws of the metadata log: one history, of which every broker sees a growing prefix, through losses and crashes.
+//! Property tests for the metadata log. Despite lost messages and crashes, every broker sees a growing prefix of a single history.
 
 use std::sync::Arc;
 
@@ -23,7 +23,7 @@ use tribunal_tests::{Server, TestDisk, cases};
 
 const LEADER: ProcessId = ProcessId::Controller(1);
 
-/// What happens next.
+/// A generated test action.
 #[derive(Clone, Debug)]
 enum Happening {
     Write { broker: u16, life: u32 },
@@ -44,13 +44,13 @@ fn happenings() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// A leader and two observers on a network without delay.
+/// A leader and two observers on a network with no latency.
 struct Cluster {
     leader: Server<Controller>,
     observers: Vec<Follower>,
     lose: u32,
     next_connection: u32,
-    /// The longest history anybody saw.
+    /// The longest history that any node has seen.
     history: Vec<(Offset, Bytes)>,
 }
 
@@ -240,7 +240,7 @@ proptest! {
     }
 }
 
-/// A batch of the metadata log with one record a piece.
+/// Builds a metadata log batch with `count` records.
 fn batch(base: u64, count: u64, epoch: u32) -> Bytes {
     let mut builder = BatchBuilder::new(Timestamp::RUN_START);
     for _ in 0..count {
@@ -264,7 +264,7 @@ fn fetched(batches: Vec<Bytes>, high_watermark: u64) -> FetchedPartition {
     }
 }
 
-/// Answers the fetch that is on its way; returns the offset of the next one.
+/// Responds to the pending fetch and returns the offset of the next fetch.
 fn answer(server: &mut Server<Observer>, correlation: u32, item: FetchedPartition) -> Option<Offset> {
     let response = Response::Fetch(FetchResponse { error: None, partitions: vec![item] });
     server.turn(|observer, cx| observer.handle_response(LEADER, CorrelationId(correlation), response, cx));
@@ -344,7 +344,7 @@ fn an_observers_log_is_told_as_replicated_from_the_leader() {
     assert_eq!(events.iter().filter(|event| is_replicated(&event.fact)).count(), 1);
 }
 
-/// The next request of an observer, if one leaves.
+/// Returns the observer's next request, if it sends one.
 fn requested(server: &mut Server<Observer>) -> Option<(CorrelationId, Request)> {
     let (_, effects) = server.take();
     effects.into_iter().find_map(|effect| match effect {
@@ -394,7 +394,7 @@ fn an_observer_behind_the_log_start_begins_with_a_snapshot_in_pieces_also_after_
     assert_eq!(drained.snapshot, Some((Offset(3), vec![Bytes::from_static(b"two")])));
     assert_eq!(drained.records, Vec::new());
 
-    // It comes back with the snapshot that it had put on its disk, and says so when a leader confirms.
+    // The observer restarts from the snapshot on its disk, and reports that state once a leader confirms it.
     server.disk.lose_power_but(|_| 0);
     server.machine = machine();
     server.turn(Observer::start);

@@ -1,4 +1,4 @@
-//! Laws: what holds for every input, found out with random ones. One file per module.
+//! Property tests, which check invariants against random inputs. Each file tests one module.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 

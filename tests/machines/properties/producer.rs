@@ -1,8 +1,8 @@
-//! Laws of the producer, whatever the brokers answer and whenever.
+//! Property tests for the producer under arbitrary broker responses and timing.
 //!
-//! * Every send ends exactly once, at the latest when `max.block.ms` and `delivery.timeout.ms` have passed.
-//! * A failed send was not appended; an acknowledged one was.
-//! * With `max.in.flight.requests.per.connection=1` nothing is overtaken within a partition.
+//! * Every send completes exactly once, no later than `max.block.ms` plus `delivery.timeout.ms`.
+//! * A failed send was not appended, and an acknowledged send was appended.
+//! * With `max.in.flight.requests.per.connection=1`, records are never reordered within a partition.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,18 +26,18 @@ use tribunal_tests::desk::{self, ME};
 
 const PARTITIONS: u32 = 3;
 
-/// What the world does next.
+/// The next action of the simulated environment.
 #[derive(Clone, Debug)]
 enum Deed {
-    /// The application sends a record of this size, perhaps with a key.
+    /// The application sends a record of this size, with an optional key.
     Send { size: usize, key: Option<u8> },
     /// Time passes.
     Wait { ms: u64 },
-    /// The oldest unanswered request is answered; a Produce request so.
+    /// The oldest pending request gets a response. For a Produce request, the value selects the outcome.
     Answer(Answer),
-    /// The connection to a broker is reset; the requests on it may have been served or not.
+    /// The connection to a broker is reset. Its pending requests may or may not have been processed.
     Reset { broker: u16, were_served: bool },
-    /// Leaders change.
+    /// The partition leaders change.
     Elect,
 }
 
@@ -57,7 +57,7 @@ fn deeds() -> impl Strategy<Value = Vec<Deed>> {
         Just(ErrorCode::CorruptMessage),
         Just(ErrorCode::UnknownTopicOrPartition),
     ];
-    // With acks=all a deposed leader answers NOT_LEADER_OR_FOLLOWER for what it appended.
+    // With acks=all, a deposed leader returns NOT_LEADER_OR_FOLLOWER for records that it has already appended.
     let after_append = prop_oneof![
         Just(ErrorCode::NotEnoughReplicasAfterAppend),
         Just(ErrorCode::RequestTimedOut),
@@ -102,7 +102,7 @@ struct World {
     leader_epoch: u32,
     sends: u32,
     endings: BTreeMap<u32, Vec<Ending>>,
-    /// The sends in each partition's log, in order, with repetitions.
+    /// The sends in each partition's log, in order and including duplicates.
     logs: BTreeMap<PartitionIndex, Vec<u32>>,
     acks: Acks,
 }
@@ -262,7 +262,8 @@ impl World {
         }
     }
 
-    /// What was on a connection that the producer gave up was served, as far as it can know.
+    /// Processes the pending requests on a connection that the producer closed, because the producer must assume that they were
+    /// processed.
     fn close(&mut self, server: ProcessId) {
         let mut kept = Vec::new();
         for waiting in std::mem::take(&mut self.waiting) {
@@ -318,7 +319,7 @@ proptest! {
         let partitioner = if turns { Partitioner::RoundRobin } else { Partitioner::Default };
         let mut world = World::new(config(max_in_flight, acks, partitioner), seed);
         for deed in &deeds {
-            // Only acks=all makes a leader answer NOT_LEADER_OR_FOLLOWER after it has appended.
+            // A leader returns NOT_LEADER_OR_FOLLOWER after an append only with acks=all.
             let is_impossible = !all && matches!(deed, Deed::Answer(Answer::AppendAndRefuse(ErrorCode::NotLeaderOrFollower)));
             if !is_impossible {
                 world.act(deed);

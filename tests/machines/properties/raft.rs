@@ -1,5 +1,5 @@
-//! Laws of the metadata quorum under elections, kills, power failures, cuts and changes of its voters, after the manner of
-//! Kafka's own `RaftEventSimulationTest`: random steps, and invariants that are checked after each.
+//! Property tests for the metadata quorum under elections, crashes, power failures, network partitions and voter changes. Like
+//! Kafka's `RaftEventSimulationTest`, the tests take random steps and check the invariants after each step.
 
 use std::collections::BTreeMap;
 
@@ -19,28 +19,28 @@ use tribunal_tests::TestDisk;
 use tribunal_tests::cases;
 use tribunal_tests::quorum::{Quorum, quorum};
 
-/// What happens next.
+/// A generated test action.
 #[derive(Clone, Debug)]
 enum Happening {
-    /// Time passes, and messages are delivered.
+    /// Time passes and messages are delivered.
     Run { ms: u64 },
-    /// The leaders, however many believe to be one, append.
+    /// Every node that considers itself the leader appends records.
     Append { records: u8 },
-    /// A server dies; with the power, it loses what it did not sync.
+    /// A server crashes. In a power failure, the server also loses its unsynced data.
     Kill { who: u16, power: bool },
-    /// A server comes back.
+    /// A server restarts.
     Start { who: u16 },
-    /// Nothing passes between two servers.
+    /// The link between two servers fails.
     Cut { one: u16, other: u16 },
-    /// Everything passes again.
+    /// All links are restored.
     Heal,
-    /// A letter of those on the desk is lost, another is delivered before its turn.
+    /// One in-flight message is lost, and another is delivered out of order.
     Shuffle { lost: usize, first: usize },
-    /// A clock goes on alone.
+    /// One server's clock advances while the other clocks stay stopped.
     Elapse { who: u16, ms: u64 },
     /// The leader resigns.
     Resign,
-    /// An operator wants another voter, or one voter less.
+    /// An operator adds or removes a voter.
     Reconfigure { who: u16, add: bool },
 }
 
@@ -60,7 +60,7 @@ fn happenings() -> impl Strategy<Value = Happening> {
     ]
 }
 
-/// The invariants, checked after every step.
+/// The invariants that are checked after every step.
 #[derive(Default)]
 struct Invariants {
     monotonic_epoch: MonotonicEpoch,
@@ -68,7 +68,7 @@ struct Invariants {
     majority_reached_high_watermark: MajorityReachedHighWatermark,
     single_leader: SingleLeader,
     consistent_committed_data: ConsistentCommittedData,
-    /// How often each fact was emitted.
+    /// The number of times that each event was emitted.
     counts: BTreeMap<&'static str, u32>,
 }
 
@@ -88,7 +88,7 @@ impl Invariants {
     }
 }
 
-/// The quorum epoch of a server never falls, not even over its death.
+/// A server's quorum epoch never decreases, even across restarts.
 #[derive(Default)]
 struct MonotonicEpoch(BTreeMap<ProcessId, LeaderEpoch>);
 
@@ -102,7 +102,7 @@ impl MonotonicEpoch {
     }
 }
 
-/// What a server knows to be committed stays committed: the largest committed end only grows.
+/// A server's high watermark never decreases, so committed records stay committed.
 #[derive(Default)]
 struct MonotonicHighWatermark(BTreeMap<ProcessId, Offset>);
 
@@ -119,11 +119,11 @@ impl MonotonicHighWatermark {
     }
 }
 
-/// What is committed lies on the disks of a majority of the voters as its leader knew them then.
+/// Committed records are on the disks of a majority of the voters that the leader knew at the time.
 #[derive(Default)]
 struct MajorityReachedHighWatermark {
     voters: BTreeMap<ProcessId, Vec<VoterKey>>,
-    /// Where everybody's log ended when last seen alive; what is there is synced.
+    /// Each server's log end offset when it was last seen alive. Everything below that offset is synced.
     ends: BTreeMap<ProcessId, Offset>,
 }
 
@@ -148,7 +148,7 @@ impl MajorityReachedHighWatermark {
     }
 }
 
-/// At most one leader is elected in an epoch.
+/// At most one leader is elected per epoch.
 #[derive(Default)]
 struct SingleLeader(BTreeMap<LeaderEpoch, ProcessId>);
 
@@ -162,7 +162,7 @@ impl SingleLeader {
     }
 }
 
-/// Everybody applies one and the same history, or a part of it.
+/// Every server applies a prefix of the same history.
 #[derive(Default)]
 struct ConsistentCommittedData(BTreeMap<Offset, Bytes>);
 
@@ -179,7 +179,7 @@ impl ConsistentCommittedData {
     }
 }
 
-/// A log that does not begin at 0 begins where a snapshot ends.
+/// A log that does not start at offset 0 starts where a snapshot ends.
 struct SnapshotAtLogStart;
 
 impl SnapshotAtLogStart {
@@ -193,7 +193,7 @@ impl SnapshotAtLogStart {
     }
 }
 
-/// A leader has all that is committed, and never needs a snapshot for it.
+/// A leader has all committed records and never needs to load a snapshot.
 struct LeaderNeverLoadsSnapshot;
 
 impl LeaderNeverLoadsSnapshot {
@@ -204,7 +204,7 @@ impl LeaderNeverLoadsSnapshot {
     }
 }
 
-/// A story under way.
+/// The state of a running test case.
 struct Story {
     quorum: Quorum,
     invariants: Invariants,
@@ -269,8 +269,8 @@ impl Story {
             }
             Happening::Reconfigure { who, add } => {
                 let voter = VoterKey { voter: server(who), directory: None };
-                // Of two voters, the one that leads is not removed: dead with its own removal in its log alone, it could
-                // neither stand nor be done without.
+                // Never remove the leader of a two-voter quorum. If that leader crashed with its removal only in its own log, it
+                // could not be a candidate, and the other voter could not win without it.
                 let may_be = |leader: &ProcessId| {
                     add || voter.voter != *leader || quorum.raft(*leader).is_some_and(|raft| raft.voters().len() > 2)
                 };
@@ -283,7 +283,7 @@ impl Story {
         self.invariants.verify(&mut self.quorum);
     }
 
-    /// When all live and hear each other, one leads, and all agree on all that was ever committed.
+    /// Heals all faults and asserts that one leader emerges and that all servers agree on every committed record.
     fn end(&mut self) {
         self.quorum.heal();
         for number in 1..=5 {
@@ -325,7 +325,7 @@ proptest! {
     }
 }
 
-/// A story that meets nothing shows nothing: over a number of them, everything that may go wrong has.
+/// Guards against vacuous tests by checking that the generated cases, taken together, trigger every kind of failure.
 #[test]
 fn the_stories_meet_all_that_may_happen_to_a_quorum() {
     let mut runner = TestRunner::new(cases(1));

@@ -1,4 +1,4 @@
-//! The codec: what is written is read, and no bytes whatever make the reader panic.
+//! Tests that the record codec round-trips and that no input makes the decoder panic.
 
 use bytes::Bytes;
 use proptest::collection::vec;
@@ -37,7 +37,7 @@ fn batch() -> impl Strategy<Value = (Vec<NewRecord>, Bytes)> {
     })
 }
 
-/// Makes the checksum right again, so that the damage is met behind it.
+/// Recomputes the checksum so that the decoder reaches the corrupted bytes.
 fn reseal(bytes: &mut [u8]) {
     if bytes.len() >= 21 {
         let crc = crc32c::crc32c(&bytes[21..]);
@@ -92,7 +92,7 @@ proptest! {
         let mut damaged = bytes.to_vec();
         let at = at.index(damaged.len());
         damaged[at] ^= 1 << bit;
-        let is_stamped_part = at < 8 || (12..16).contains(&at); // a leader fills these in without a new checksum
+        let is_stamped_part = at < 8 || (12..16).contains(&at); // the leader sets these fields without updating the checksum
         prop_assert!(is_stamped_part || RecordBatch::decode(Bytes::from(damaged)).is_err());
     }
 

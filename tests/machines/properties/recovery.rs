@@ -1,5 +1,5 @@
-//! A log on a disk whose power fails, at any time and in any way that a disk may fail it while its syncs keep their word:
-//! what comes back is what was there, minus a suffix that was never synced.
+//! Tests log recovery after a power failure at any point, on a disk that may lose any unsynced data. The recovered log must equal
+//! the original log minus a suffix that was never synced.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -30,11 +30,11 @@ enum Op {
     FlushClosed,
     Checkpoint,
     Crash,
-    /// The power fails; these numbers decide what is lost.
+    /// The power fails, and these numbers determine which data is lost.
     PowerFailure(Vec<u32>),
-    /// The process is killed after so many effects of an append, then the power fails.
+    /// The process is killed after this many effects of an append, and then the power fails.
     KilledThenPower(u32, Vec<u32>),
-    /// An index, or the epochs, are gone when the process starts again.
+    /// An index or the leader epoch file is missing when the process restarts.
     LoseDerived(Index),
 }
 
@@ -54,7 +54,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// Draws every answer from a list, in a circle.
+/// A source of choices that cycles through a list of numbers.
 struct Drawn<'a>(std::iter::Cycle<std::slice::Iter<'a, u32>>);
 
 impl Drawn<'_> {
@@ -83,7 +83,7 @@ struct Trial {
     log: PartitionLog,
     config: TopicConfig,
     epoch: LeaderEpoch,
-    /// Every batch of the log, in order: its base and its bytes.
+    /// The base offset and bytes of every batch in the log, in order.
     batches: Vec<(Offset, Vec<u8>)>,
 }
 
@@ -128,7 +128,7 @@ impl Trial {
         Known { recovery_point, log_start: offset(FileName::LogStartCheckpoint), ..Known::default() }
     }
 
-    /// Starts again. What is not there any more was never flushed.
+    /// Restarts the log and asserts that only unflushed data is missing.
     fn recover(&mut self, flushed: Offset) {
         let (config, known) = (self.config.clone(), self.known());
         let loaded = self.bench.turn(|cx| PartitionLog::load(PARTITION, config, known, cx));
@@ -142,7 +142,7 @@ impl Trial {
         assert!(before.starts_with(&after), "what came back is a prefix of what was there");
         self.batches.retain(|(base, _)| *base < end);
         if known.recovery_point > end {
-            self.checkpoint(); // as a broker does
+            self.checkpoint(); // a broker also checkpoints here
         }
         for (base, bytes) in &after {
             let epoch = RecordBatch::decode(bytes.clone().into()).expect("sound").header.leader_epoch;
@@ -153,7 +153,7 @@ impl Trial {
     fn lose_power(&mut self, luck: &[u32]) {
         let flushed = self.log.flushed_offset();
         self.bench.disk.lose_power(&mut Drawn(luck.iter().cycle()));
-        // A log whose name was never synced is lost whole, with its start.
+        // If a log's directory entry was never synced, the whole log is lost, including its start offset.
         let is_gone = !DiskView::folders(&self.bench.disk).contains(&Folder::Log(LogDirectory::FIRST, PARTITION));
         if is_gone && flushed == Offset::ZERO {
             self.batches.clear();
@@ -176,14 +176,14 @@ impl Trial {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
                 self.turn(|log, cx| log.truncate_to(to, TruncationReason::DivergingEpoch, cx));
-                self.checkpoint(); // as a broker does, or the recovery point would speak for other records
+                self.checkpoint(); // a broker also checkpoints here, or the recovery point would cover different records
                 let end = self.log.end_offset();
                 self.batches.retain(|(base, _)| *base < end);
             }
             Op::StartAt(index) => {
                 let (start, end) = (self.log.start_offset(), self.log.end_offset());
                 let to = Offset(start.0 + index.index(usize::try_from(end.0 - start.0).expect("small") + 1) as u64);
-                // A log start offset is a promise only once it is known outside; here it is written at once.
+                // A log start offset is only guaranteed once it is externally visible, so the test persists it immediately.
                 self.turn(PartitionLog::flush);
                 self.turn(|log, cx| log.advance_start(to, cx));
                 self.checkpoint();
@@ -199,7 +199,7 @@ impl Trial {
                 self.bench.killed_turn(*effects, |cx| {
                     let _ = log.append_as_leader(&batch, epoch, cx);
                 });
-                // Both are allowed: the batch was written, or it was not.
+                // The batch may or may not have been written, and both outcomes are valid.
                 let base = self.batches.last().map_or(Offset::ZERO, |(_, bytes)| {
                     RecordBatch::decode(bytes.clone().into()).expect("sound").header.last_offset().next()
                 });

@@ -1,4 +1,5 @@
-//! The sorted map against the standard library's: the same calls give the same answers and the same entries in the same order.
+//! Compares the sorted map with `BTreeMap`. The same calls must return the same results and leave the same entries in the same
+//! order.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

@@ -1,4 +1,4 @@
-//! The picture folded from the trace is the truth: what it says of every replica's log and role is what the replica has.
+//! Tests that the view derived from the trace matches every replica's actual log and role.
 
 use proptest::prelude::*;
 use tribunal::event::Event;
@@ -16,7 +16,7 @@ fn storm() -> Scenario {
     Scenario::embedded("storm").expect("it is embedded").expect("it is well formed")
 }
 
-/// Compares every replica of every broker that is up.
+/// Compares the view with every replica on every running broker.
 fn assert_true(view: &View, session: &Session, brokers: u16) {
     for broker in (1..=brokers).map(BrokerId) {
         let Some(node) = session.world().node(ProcessId::Broker(broker)) else { continue };

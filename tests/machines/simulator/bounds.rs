@@ -1,4 +1,4 @@
-//! Random faults stay within what Kafka survives.
+//! Tests that random faults stay within the limits that Kafka can tolerate.
 
 use super::{Watched, fault, scenario};
 use tribunal::ids::ProcessId;

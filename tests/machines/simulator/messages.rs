@@ -1,4 +1,4 @@
-//! Which messages arrive, which are dropped, and why.
+//! Tests which messages are delivered, which are dropped, and why.
 
 use bytes::Bytes;
 
@@ -17,11 +17,11 @@ fn messages_of_one_connection_arrive_in_order_one_microsecond_apart() {
     watched.until(10_000);
     let sent = [watched.tell(P1, B1), watched.tell(P1, B1), watched.tell(P1, B1)];
     let events = watched.until(20_000);
-    // The second and third find the broker busy with the first: a turn takes 5 us.
+    // The second and third messages wait while the broker handles the first, because each turn takes 5 µs.
     assert_eq!(deliveries(&events), [(11_000, sent[0]), (11_005, sent[1]), (11_010, sent[2])]);
 }
 
-/// Kafka's socket server reads no further request of a connection until it has answered the present one.
+/// Kafka's socket server does not read the next request on a connection until it has responded to the current one.
 #[test]
 fn a_server_takes_the_next_request_when_it_has_answered_the_one_before() {
     let mut watched = Watched::new(&scenario());
@@ -57,7 +57,7 @@ fn a_lost_message_arrives_after_a_round_trip_and_a_fifth_of_a_second() {
     assert_eq!((effects[0].effect.held, effects[0].effect.dropped), (1, 0));
 }
 
-/// A later message that arrives shows the sender what is missing, so it does not wait for its clock.
+/// A later message that arrives reveals the gap, so the sender retransmits without waiting for its timer.
 #[test]
 fn the_next_message_brings_a_lost_one_back_sooner() {
     let mut watched = Watched::new(&scenario());
@@ -74,7 +74,7 @@ fn the_next_message_brings_a_lost_one_back_sooner() {
     assert_eq!(deliveries(&events), [(23_000, lost), (25_000, behind)]);
 }
 
-/// The times between retransmissions double, counted from the first sending: 0.2, 0.4, 0.8, 1.6, 3.2 s.
+/// Retransmissions back off exponentially, occurring 0.2, 0.4, 0.8, 1.6 and 3.2 s after the first attempt.
 #[test]
 fn what_was_sent_into_a_cut_arrives_at_the_next_retransmission_after_it() {
     let mut scenario = scenario();
@@ -88,7 +88,7 @@ fn what_was_sent_into_a_cut_arrives_at_the_next_retransmission_after_it() {
     watched.until(2_500_000);
     let after = watched.tell(P1, B1);
     let events = watched.until(10_000_000);
-    // It is lost when it should have arrived, at 11 ms.
+    // The message is lost at its scheduled arrival time of 11 ms.
     let again = 11_000 + 16 * 202_000;
     assert_eq!(deliveries(&events), [(again + 1_000, under_way), (again + 3_000, during), (again + 3_005, after)]);
     assert!(drops(&events).is_empty());
@@ -110,13 +110,14 @@ fn a_one_way_cut_stops_the_other_direction_when_acknowledgements_are_missing() {
     events.extend(watched.until(500_000));
     let late = watched.tell(P1, B1);
     events.extend(watched.until(5_000_000));
-    // The first one is not delivered again: its retransmission after 8 times 202 ms only brings its acknowledgement.
+    // The first message is not delivered twice. Its retransmission after 8 × 202 ms only triggers the acknowledgment.
     let again = 20_000 + 8 * 202_000;
     assert_eq!(deliveries(&events), [(21_000, first), (101_000, in_time), (again + 3_000, late)]);
     assert_eq!(held(&events), [(late, DropReason::Silenced)]);
 }
 
-/// Kafka's clients close a connection whose answer does not come. Their system goes on sending what they have written to it.
+/// Kafka clients close a connection when a response times out, but the operating system keeps sending the data already written to
+/// it.
 #[test]
 fn requests_of_a_closed_connection_arrive_late_and_their_answers_go_nowhere() {
     let mut scenario = scenario();
@@ -152,8 +153,8 @@ fn the_system_gives_up_a_closed_connection_after_a_minute() {
     assert_eq!(drops(&watched.until(110_000_000)), [(lost, DropReason::Cut)]);
 }
 
-/// A client asks for a connection at 0, 1, 2, 3, 4, 5, 7 and 11.3 s, and gives up after `socket.connection.setup.timeout.ms`: one second
-/// in this profile.
+/// A client attempts to connect at 0, 1, 2, 3, 4, 5, 7 and 11.3 s. It times out after `socket.connection.setup.timeout.ms`, which
+/// is one second in this profile.
 #[test]
 fn a_connection_comes_about_at_the_next_question_after_a_cut() {
     for (lasts, arrives) in [(900_000, true), (5_000_000, false)] {
@@ -188,7 +189,7 @@ fn clients_learn_of_an_ended_process_but_not_of_a_machine_without_power() {
         assert_eq!(closed(&events, CloseReason::Reset), resets, "{kind:?}");
         let refused = watched.send(P1, B1);
         let events = watched.until(110_000);
-        // Without power nobody refuses it: it is sent again until the machine is back.
+        // A machine without power cannot refuse the message, so the message is retransmitted until the machine is back.
         let lost = if kind == CrashKind::Power { held(&events) } else { drops(&events) };
         assert_eq!(lost, [(refused, DropReason::DeadPeer)]);
         assert_eq!(closed(&events, CloseReason::Reset), resets, "a machine without power sends no reset");

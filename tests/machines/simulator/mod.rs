@@ -1,4 +1,4 @@
-//! Tests of the world: `messages` with machines that do nothing, `runs` with whole runs.
+//! Tests the simulator. `messages` uses state machines that do nothing, and `runs` uses complete runs.
 #![allow(clippy::indexing_slicing, reason = "a test that finds nothing there fails, as it should")]
 
 mod bounds;
@@ -24,7 +24,7 @@ const B1: ProcessId = ProcessId::Broker(BrokerId(1));
 const B2: ProcessId = ProcessId::Broker(BrokerId(2));
 const P1: ProcessId = ProcessId::Client(1);
 
-/// Three brokers, one controller, a producer and an admin; messages take exactly 1 ms.
+/// Builds a scenario with three brokers, one controller, a producer and an admin client, in which every message takes exactly 1 ms.
 pub(super) fn scenario() -> Scenario {
     let millisecond = Odds::Range { low: 1_000, high: 1_000, quiet: 1_000 };
     let cheap = Odds::Range { low: 10, high: 10, quiet: 10 };
@@ -100,7 +100,7 @@ pub(super) fn scenario() -> Scenario {
     }
 }
 
-/// A scripted fault.
+/// Builds a scripted fault.
 pub(super) fn fault(at_us: u64, action: FaultAction, lasts_us: Option<u64>) -> FaultSpec {
     let text = format!("{} {action:?}", Instant(at_us));
     FaultSpec { when: When::At(Instant(at_us)), action, lasts: lasts_us.map(Duration), text, line: 1 }
@@ -115,7 +115,7 @@ fn crash(at_us: u64, kind: CrashKind, lasts_us: u64) -> FaultSpec {
     fault(at_us, FaultAction::Crash { targets: vec![Target::Process(B1)], kind }, Some(lasts_us))
 }
 
-/// A world whose machines ignore their inputs.
+/// A simulation whose state machines ignore their inputs.
 struct Watched {
     world: World,
     correlation: u32,
@@ -126,7 +126,7 @@ impl Watched {
         Self { world: World::new(scenario, scenario.seed, &[], false), correlation: 0 }
     }
 
-    /// Runs all turns up to a time and returns their events.
+    /// Runs all turns up to the given time and returns their events.
     fn until(&mut self, at_us: u64) -> Vec<Event> {
         while let Some(turn) = self.world.begin_by(Instant(at_us)) {
             self.world.end(turn);
@@ -136,12 +136,12 @@ impl Watched {
         events.into_iter().map(|(event, _)| event).collect()
     }
 
-    /// Sends a request outside of any turn. Returns the step that identifies the message.
+    /// Sends a request outside any turn, and returns the step that identifies the message.
     fn send(&mut self, from: ProcessId, to: ProcessId) -> Step {
         self.request(from, to, Request::Metadata(MetadataRequest::default()))
     }
 
-    /// Sends a request that wants no answer.
+    /// Sends a request that expects no response.
     fn tell(&mut self, from: ProcessId, to: ProcessId) -> Step {
         let request = ProduceRequest {
             acks: Acks::None,
@@ -166,7 +166,7 @@ impl Watched {
         self.world.act(from, vec![Effect::Close { server: to, purpose: Purpose::Client }]);
     }
 
-    /// Answers a request that a server received on a connection.
+    /// Responds to a request that a server received on a connection.
     fn answer(&mut self, server: ProcessId, client: ProcessId, connection: u32) -> Step {
         self.correlation += 1;
         let sent = Step(1_000_000 + self.correlation);

@@ -1,4 +1,4 @@
-//! Whole runs: hosts, forks and clones agree.
+//! Tests that hosts, forks and clones produce identical runs.
 
 use bytes::Bytes;
 use xxhash_rust::xxh64::Xxh64;
@@ -117,7 +117,7 @@ fn every_fault_emits_an_event_when_it_strikes_and_when_it_ends() {
             _ => {}
         }
     }
-    // Only a broker that lost bytes or its disk may still be down when the run ends: it waits to be fenced.
+    // A broker may still be down at the end of the run only if it lost data or its disk, because it then waits to be fenced.
     for (fault, target) in open {
         let mine = |event: &&Event| Some(event.process) == target && matches!(event.fact, Fact::World(_));
         let last = events.iter().rev().find(mine).map(|event| event.fact.clone());

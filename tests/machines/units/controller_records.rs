@@ -1,4 +1,4 @@
-//! Encoded records are decoded again, and everything else is rejected.
+//! Tests that metadata records round-trip through the codec and that invalid input is rejected.
 
 use proptest::prelude::{Just, Strategy, any, prop, prop_oneof, proptest};
 

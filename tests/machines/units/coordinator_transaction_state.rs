@@ -60,7 +60,7 @@ fn a_new_instance_fences_the_old_one() {
 
 #[test]
 fn a_time_out_fences_the_producer() {
-    // Version 2 takes a late commit for the repetition of an end that was an abort (KAFKA-20785).
+    // Transaction version 2 mistakes a late commit for a retry of the abort that ended the transaction (KAFKA-20785).
     let answers = [(TransactionRules::Kip98, ErrorCode::ProducerFenced), (TransactionRules::Version2, ErrorCode::InvalidTxnState)];
     for (rules, code) in answers {
         let aborted = open().fenced(rules, NOW);

@@ -1,4 +1,4 @@
-//! A session and its saved scenario give the same run.
+//! Tests that a session and its saved scenario produce the same run.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! A session with an application outside, from its file: the same events, or a clear refusal.
+//! Tests that a session file with an external client either replays the same events or fails with a clear error.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
@@ -19,7 +19,7 @@ use tribunal::time::{Duration, Instant, Timestamp};
 use tribunal::trace::TraceError;
 use xxhash_rust::xxh64::xxh64;
 
-/// An application that writes a record to the first topic every 100 ms. Its clock shows the time of its next record at once.
+/// An application that writes a record to the first topic every 100 ms. Its clock jumps straight to the time of the next record.
 #[derive(Default)]
 struct Application {
     process: Option<ProcessId>,
@@ -36,7 +36,7 @@ impl Gate for Application {
         let Some(process) = self.process else {
             return Pace { until: world.now(), newcomers: vec!["shop".to_owned()], is_called: false };
         };
-        // Without an entry in its queue the world needs to be told that time has passed.
+        // If the simulator's queue is empty, simulated time has to be advanced explicitly.
         let now = self.next.min(until);
         if world.next_time().is_none_or(|next| next > now) {
             assert!(world.begin_by(now).is_none(), "nothing is due");
@@ -68,7 +68,7 @@ impl Gate for Application {
     }
 }
 
-/// A session with a crash and a cut, and its number of events.
+/// Records a session with a crash and a network partition, and returns its path and event count.
 fn recorded(name: &str) -> (PathBuf, u32) {
     let path = std::env::temp_dir().join(format!("tribunal-{name}-{}.session", std::process::id()));
     let mut live = Live::start_cluster(7, ClusterText::default()).expect("it is a cluster");
@@ -98,7 +98,7 @@ fn a_session_from_its_file_has_the_same_events() {
     fs::remove_file(path).expect("it is there");
 }
 
-/// The bytes of a session file with another body.
+/// Builds a session file with a different body and a valid checksum.
 fn sealed(head: &[u8], body: &[u8]) -> Vec<u8> {
     [head, &(body.len() as u64).to_le_bytes(), body, &xxh64(body, 0).to_le_bytes()].concat()
 }
@@ -124,7 +124,7 @@ fn a_file_that_is_no_whole_session_is_refused() {
     assert!(matches!(read(&changed(8, 64)), Err(SessionError::OtherFormat { format: 65, .. })));
     assert!(matches!(read(&changed(bytes.len() / 2, 1)), Err(SessionError::Damaged(_))));
 
-    // A body whose checksum is right, and which is no session all the same.
+    // Test a body that has a valid checksum but is not a valid session.
     let mut head = &bytes[12..];
     String::take(&mut head).expect("the version of the program");
     let (head, body) = bytes[..bytes.len() - 8].split_at(bytes.len() - head.len());
@@ -133,7 +133,7 @@ fn a_file_that_is_no_whole_session_is_refused() {
     for (index, value) in (0..body.len()).step_by(body.len() / 40).zip((1..=255).cycle()) {
         let mut changed = body.to_vec();
         changed[index] ^= value;
-        // It ends, in one way or the other.
+        // The replay must terminate, either with an error or with a trace.
         let replay = read(&sealed(head, &changed)).expect("the checksum is right").replay();
         assert!(replay.is_err() || replay.is_ok_and(|replay| replay.trace.events.len() > 1), "{value} at {index}");
     }

@@ -1,4 +1,4 @@
-//! Single functions and types, one file per module.
+//! Unit tests for individual functions and types, with one file per module.
 
 mod book;
 mod check_counts;

@@ -1,4 +1,4 @@
-//! Power failures and faults of disks.
+//! Tests power failures and disk faults.
 
 use bytes::Bytes;
 use tribunal::context::{Disk, DiskView};
@@ -16,7 +16,7 @@ const CHECKPOINT: FilePath = FilePath { folder: Folder::Root(LogDirectory::FIRST
 const LOG: Folder = Folder::Log(LogDirectory(1), ORDERS);
 const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
 
-/// A power failure that leaves what this says, and nothing else of what was not synced.
+/// A scripted power failure that specifies exactly which unsynced data survives.
 struct Luck {
     folders: bool,
     entries: bool,
@@ -351,7 +351,7 @@ fn a_renamed_folder_has_its_old_name_again_with_all_that_was_in_it_unless_its_di
     assert_eq!(Disk::folders(&mut synced), [gone]);
 }
 
-/// The last copy that can be led from: its disk is spared, and then nothing of it is wrong later.
+/// The simulator protects the disk of the last replica that can become leader, so that disk must show no damage afterward.
 #[test]
 fn a_disk_that_is_made_whole_holds_what_was_written_whatever_was_done_to_it() {
     let faults = [DiskFault::BitRot, DiskFault::MisdirectedWrite, DiskFault::SyncFailed, DiskFault::SyncLied];
@@ -375,7 +375,7 @@ fn a_disk_that_is_made_whole_holds_what_was_written_whatever_was_done_to_it() {
     }
 }
 
-/// What was given up after the fault, or written since, is not brought back.
+/// Restoring a disk does not bring back data that was deleted or overwritten after the fault.
 #[test]
 fn a_disk_that_is_made_whole_keeps_what_was_written_since() {
     let mut disk = SimDisk::default();
@@ -388,7 +388,7 @@ fn a_disk_that_is_made_whole_keeps_what_was_written_since() {
     assert_eq!(content(&mut disk, SEGMENT), Some(bytes("xyz")));
 }
 
-/// A server that came back after a power failure has seen what was gone, and has gone on from there.
+/// A server that restarted after a power failure has already observed the loss and continued from that state.
 #[test]
 fn what_a_fault_took_is_not_brought_back_once_the_power_has_failed() {
     for luck in 0..20 {

@@ -1,4 +1,4 @@
-//! The picture of recorded runs, at the steps that matter.
+//! Tests the view of recorded runs at their key steps.
 
 #![allow(clippy::indexing_slicing, reason = "a test may panic")]
 
@@ -9,7 +9,7 @@ use tribunal::event::{ControllerFact, Event, Fact, FaultFact, LogFact, NetworkFa
 use tribunal::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId};
 use tribunal_tests::traces::{self, ORDERS, PAYMENTS_0};
 
-/// The events up to the first of which `stop` holds.
+/// Returns the events up to and including the first event that matches `stop`.
 fn part(events: &[Event], stop: impl Fn(&Event) -> bool) -> &[Event] {
     let end = events.iter().position(stop).expect("the run has it");
     &events[..=end]

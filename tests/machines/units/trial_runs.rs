@@ -1,4 +1,4 @@
-//! Trials, and scenarios at the limits of the format.
+//! Tests trials, and scenarios at the limits of the file format.
 
 use tribunal::check::Status;
 use tribunal::scenario::Scenario;

@@ -1,13 +1,13 @@
-//! What the clients of a scenario lived through, as a program that writes down its own sends and answers would tell.
+//! Summarizes a run from the clients' perspective, like a program that logs its own sends and responses.
 
 use tribunal::event::{ClientFact, Event, Fact};
 use tribunal::scenario::Scenario;
 use tribunal::time::{Duration, Instant};
 use tribunal::trial::Trial;
 
-/// One run, seen by its clients.
+/// A run as its clients observed it.
 pub struct Lived {
-    /// The longest time between two acknowledgements, of all producers together.
+    /// The longest gap between two acknowledgments, across all producers.
     pub longest_pause: Duration,
     pub acknowledged: usize,
     pub failed: usize,
@@ -15,7 +15,7 @@ pub struct Lived {
     pub events: Vec<Event>,
 }
 
-/// Runs `tests/as-kafka/NAME.toml` with some settings changed.
+/// Runs `tests/as-kafka/NAME.toml` with the given setting overrides.
 pub fn lived(name: &str, seed: u64, settings: &[(&str, &str)]) -> Lived {
     let path = format!("{}/as-kafka/{name}.toml", env!("CARGO_MANIFEST_DIR"));
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
@@ -37,7 +37,7 @@ pub fn lived(name: &str, seed: u64, settings: &[(&str, &str)]) -> Lived {
     }
 }
 
-/// What clients did, and when.
+/// Returns the client events with their times.
 pub fn clients(events: &[Event]) -> impl Iterator<Item = (Instant, &ClientFact)> {
     events.iter().filter_map(|event| if let Fact::Client(fact) = &event.fact { Some((event.at, fact)) } else { None })
 }

@@ -1,10 +1,10 @@
-//! One small history for each anomaly, with all that Jepsen's definitions find in it, and histories that come close and are clean.
+//! Tests one small history per anomaly against Jepsen's definitions, along with similar histories that contain no anomaly.
 
 use tribunal::history::{ANOMALIES, JudgeOptions, Standing, Validity};
 
 use super::{edn, found, judged};
 
-/// What happens, the operations, and what is found.
+/// A test case, consisting of a description, the operations and the expected anomalies.
 type Case = (&'static str, &'static [&'static str], &'static [&'static str]);
 
 const CASES: &[Case] = &[
@@ -224,7 +224,7 @@ fn the_order_of_writes_is_a_dependency_only_if_asked_for() {
     let with_order = JudgeOptions { write_order: true };
     assert_eq!(found(&judged(&edn(&interleaved), with_order)), ["G0 1 allowed"]);
 
-    // The second send had begun when the first was done, and stands before it.
+    // The second send starts after the first has completed, yet it has the lower offset.
     let turned = ["0 ok send [[:send 0 [1 1]]]", "1 ok send [[:send 0 [0 2]]]", "2 ok poll [[:poll {0 [[0 2] [1 1]]}]]"];
     assert_eq!(found(&judged(&edn(&turned), with_order)), ["G0-realtime 1 allowed"]);
 }
@@ -248,7 +248,7 @@ fn what_retention_removed_is_not_lost() {
     let note = "{:process :nemesis, :type :info, :f :tribunal/removed, :value {0 [[0 1]]}}\n";
     assert_eq!(found(&judged(&(note.to_owned() + &edn(&operations)), JudgeOptions::default())), [""; 0]);
 
-    // Another range: the record should be there.
+    // With a different range, the record is expected to exist.
     let other = note.replace("[0 1]", "[1 2]");
     let history = super::read(&(other + &edn(&operations))).history;
     let judgement = tribunal::history::judge(&history, JudgeOptions::default());

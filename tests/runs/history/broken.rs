@@ -1,4 +1,4 @@
-//! Histories that are no histories: a message with the line, at once, and what stands before is kept.
+//! Tests that a malformed history fails promptly with a line number, and that the operations before the error are kept.
 
 use std::io::{self, Read};
 
@@ -58,7 +58,7 @@ fn nesting_without_end_is_refused_and_costs_no_stack() {
     assert_eq!(read(&(tags + GOOD)).error, None);
 }
 
-/// A file without an end, that has one string.
+/// An infinite input that consists of one unterminated string.
 struct Endless;
 
 impl Read for Endless {
@@ -68,7 +68,7 @@ impl Read for Endless {
     }
 }
 
-/// A disk that fails.
+/// A reader that fails with an I/O error.
 struct Failing;
 
 impl Read for Failing {

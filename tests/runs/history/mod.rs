@@ -1,4 +1,5 @@
-//! Histories in Jepsen's form: what the judge finds, what the reader refuses, and that both agree with the checks of a run.
+//! Tests histories in Jepsen's format, including which anomalies the checker finds, which input the parser rejects, and whether the
+//! results agree with a run's own checks.
 
 #![allow(clippy::indexing_slicing, reason = "a test that panics has failed, which is what it is for")]
 
@@ -8,8 +9,8 @@ mod recorded;
 
 use tribunal::history::{History, JudgeOptions, Judgement, ReadHistory, judge};
 
-/// A history from one line for each operation: `process type function value`, and what follows it in the map. Each is invoked and completed
-/// before the next.
+/// Builds a history from one line per operation, in the form `process type function value` followed by any other map entries. Each
+/// operation completes before the next is invoked.
 fn edn(operations: &[&str]) -> String {
     let mut text = String::new();
     for operation in operations {
@@ -32,7 +33,7 @@ fn judged(text: &str, options: JudgeOptions) -> Judgement {
     judge(&read.history, options)
 }
 
-/// Each anomaly with its number and, if it is not bad, its standing.
+/// Lists each anomaly with its count, and with its status if it is not a violation.
 fn found(judgement: &Judgement) -> Vec<String> {
     let text = |anomaly: &tribunal::history::Anomaly| match &anomaly.standing {
         tribunal::history::Standing::Bad => format!("{} {}", anomaly.name, anomaly.count),

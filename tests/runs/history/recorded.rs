@@ -1,4 +1,4 @@
-//! Histories of simulated runs agree with the checks of the same run.
+//! Tests that the history of a simulated run agrees with that run's checks.
 
 use tribunal::Scenario;
 use tribunal::history::{History, JudgeOptions, Judgement, Validity, judge, record};
@@ -6,7 +6,7 @@ use tribunal::scenario::embedded;
 
 use super::found;
 
-/// The history of an embedded scenario, through its text.
+/// Returns an embedded scenario's history after a round trip through its text format.
 fn history(story: &str) -> History {
     let (name, text) = embedded(story).unwrap_or_else(|| panic!("{story} is built in"));
     let scenario = Scenario::read(text, name).unwrap_or_else(|mistake| panic!("{mistake}"));
@@ -37,7 +37,7 @@ fn what_a_run_loses_doubles_or_shows_too_early_has_jepsen_s_name() {
     let wanted: &[(&str, &[&str])] = &[
         ("r11-isr-of-one", &["lost-write 1", "inconsistent-offsets 1", "unseen 2"]),
         ("r12b-unclean-two-values", &["inconsistent-offsets 1"]),
-        // Nothing was written after it, so by Jepsen's rule it may still come.
+        // No later record was written, so by Jepsen's rules the lost record only counts as unseen.
         ("06-lost-ack", &["unseen 1"]),
         ("p2-overtaken", &["int-nonmonotonic-send 1", "duplicate 2 not promised"]),
         ("t2-late-write", &["G1a 2"]),
@@ -56,7 +56,7 @@ fn what_a_run_loses_doubles_or_shows_too_early_has_jepsen_s_name() {
 
 #[test]
 fn a_clean_run_has_a_clean_history() {
-    // Groups, transactions with aborts, compaction, retention under a slow reader.
+    // These scenarios cover groups, aborted transactions, compaction, and retention with a slow consumer.
     for story in ["03-commit-crash", "13-transfers", "12-late-reader", "s15-retention-passes-reader"] {
         let judgement = judged(story);
         assert_eq!(judgement.validity, Validity::Valid, "{story}: {:#?}", judgement.anomalies);

@@ -1,4 +1,5 @@
-//! Applications that write what they make of what they read: when such a record is done with, and what is written twice or left out.
+//! Tests consume-transform-produce applications, including when an input counts as processed and which outputs are duplicated or
+//! lost.
 
 use tribunal::check::Status;
 use tribunal::event::{ClientFact, Fact};
@@ -6,7 +7,7 @@ use tribunal::trial::Outcome;
 
 use super::{of, run};
 
-/// What a test's application makes of `orders` goes to `alarms`, which `c2` reads.
+/// Runs an application that reads `orders` and writes its results to `alarms`, which `c2` consumes.
 fn stages(processing: &str, rest: &str) -> Outcome {
     run(&format!(
         "[[topics]]\nname = \"alarms\"\nreplication-factor = 3\n[[consumers]]\nid = \"c1\"\ngroup = \"g1\"\ntopics = [\"orders\"]\n\
@@ -80,7 +81,8 @@ fn an_application_that_dies_between_its_output_and_its_commit_writes_the_same_ag
     assert!(held("processed-at-least-once") && held("no-duplicates"), "it sent them itself");
 }
 
-/// That nothing is lost as long as it lives cannot be known; once it is dead, and its group reads on elsewhere, it is.
+/// A missing output cannot count as lost while the application is alive. It is lost once the application has crashed and its group
+/// has moved past the input.
 #[test]
 fn an_application_that_cannot_write_goes_on_without_having_processed() {
     let cannot =
@@ -93,7 +95,7 @@ fn an_application_that_cannot_write_goes_on_without_having_processed() {
     assert_eq!(violated, ["processed-at-least-once", "healthy"], "its writes fail before any fault");
 }
 
-/// `alarms` takes nothing while b3 is down, and an output is waited for no longer than 400 ms.
+/// Runs a scenario in which `alarms` rejects writes while b3 is down, and the application waits at most 400 ms for each output.
 fn stages_that_cannot_write(commit: &str, rest: &str) -> Outcome {
     run(&format!(
         "[[topics]]\nname = \"alarms\"\nreplication-factor = 3\nconfig = {{ \"min.insync.replicas\" = 3 }}\n[[consumers]]\n\

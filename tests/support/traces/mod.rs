@@ -1,6 +1,7 @@
-//! Recorded runs for tests of traces and screens. Each scenario runs once in a test program, when its trace is first needed.
+//! Recorded runs for the trace and UI tests. Each scenario runs once per test binary, when its trace is first needed.
 //!
-//! Tests find events by what they are, with [`first`] and [`last`]: steps have other numbers as soon as a process sends one message more.
+//! Tests find events by their content with [`first`] and [`last`], because step numbers change whenever a process sends an extra
+//! message.
 
 use std::sync::LazyLock;
 
@@ -9,28 +10,28 @@ use tribunal::ids::{PartitionIndex, TopicId, TopicPartition};
 use tribunal::scenario::Scenario;
 use tribunal::trace::Trace;
 
-/// `orders-0`, except in [`GROUPS`].
+/// The partition `orders-0` in every trace except [`GROUPS`].
 pub const ORDERS: TopicPartition = TopicPartition { topic: TopicId(1), partition: PartitionIndex(0) };
-/// `payments-0` of [`TWO_SIDES`], on b2 and b3.
+/// The partition `payments-0` in [`TWO_SIDES`], which is hosted on b2 and b3.
 pub const PAYMENTS_0: TopicPartition = TopicPartition { topic: TopicId(2), partition: PartitionIndex(0) };
 
-/// b1 acknowledges record 4 (E), which no follower has fetched, and crashes. b2 is elected and gives offset 4 to another record (F).
-/// b1 restarts and truncates E.
+/// Broker b1 acknowledges record E at offset 4 before any follower has fetched it, and then crashes. Broker b2 is elected and
+/// writes record F at offset 4. Finally, b1 restarts and truncates E.
 pub static LOST_RECORD: LazyLock<Trace> = LazyLock::new(|| run(include_str!("lost-record.toml"), "lost-record.toml"));
 
-/// k1 and b1 are cut off together, and others are elected while both still act as leaders. A disk of b3 fails. The cut ends, b1
-/// truncates its log, orders-0 is reassigned from b1 to b4, the topic payments is deleted, b2 shuts down, and k1 is removed from the
-/// voters.
+/// Controller k1 and broker b1 are partitioned from the rest, and new leaders are elected while both still act as leaders. One of
+/// b3's disks fails. After the partition heals, b1 truncates its log, orders-0 is reassigned from b1 to b4, the `payments` topic is
+/// deleted, b2 shuts down, and k1 is removed from the voters.
 pub static TWO_SIDES: LazyLock<Trace> = LazyLock::new(|| run(include_str!("two-sides.toml"), "two-sides.toml"));
 
-/// c1 owns three partitions and gives one to c2. c2 is paused and removed from the group, and both believe that they own orders-2. In
-/// the end c1 crashes. orders-0 is compacted, and the oldest records of orders-1 expire.
+/// Consumer c1 owns three partitions and hands one over to c2. Then c2 is paused and removed from the group, so both consumers act
+/// as the owner of orders-2. Finally, c1 crashes. Meanwhile, orders-0 is compacted and the oldest records in orders-1 expire.
 pub static GROUPS: LazyLock<Trace> = LazyLock::new(|| run(include_str!("groups.toml"), "groups.toml"));
 
-/// Plain traffic on one partition with three replicas: 64 records.
+/// Normal traffic of 64 records on one partition with three replicas.
 pub static LONG_LOG: LazyLock<Trace> = LazyLock::new(|| run(include_str!("long-log.toml"), "long-log.toml"));
 
-/// A fetch of b2 arrives late at b1, and twice.
+/// A fetch request from b2 reaches b1 late and is duplicated.
 pub static LATE_COPIES: LazyLock<Trace> = LazyLock::new(|| run(include_str!("late-copies.toml"), "late-copies.toml"));
 
 fn run(scenario: &str, file: &str) -> Trace {
@@ -38,14 +39,14 @@ fn run(scenario: &str, file: &str) -> Trace {
     tribunal::run(&scenario, scenario.seed).trace.expect("it is kept")
 }
 
-/// The first event of which `wanted` holds.
+/// Returns the first event that matches `wanted`.
 #[must_use]
 #[track_caller]
 pub fn first(events: &[Event], wanted: impl Fn(&Event) -> bool) -> &Event {
     events.iter().find(|event| wanted(event)).expect("the run has it")
 }
 
-/// The last event of which `wanted` holds.
+/// Returns the last event that matches `wanted`.
 #[must_use]
 #[track_caller]
 pub fn last(events: &[Event], wanted: impl Fn(&Event) -> bool) -> &Event {

@@ -1,4 +1,4 @@
-//! Crashes, restarts and recoveries of the small cluster's brokers.
+//! Crashes, restarts and recoveries for the fake cluster's brokers.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use tribunal::event::{ControllerFact, CrashKind, LogFact, RaftFact, RecoveryFact
 use tribunal::ids::{BrokerId, Incarnation, Offset};
 
 impl Cluster {
-    /// A broker dies and leaves the ISR; if it led, another leads.
+    /// Crashes a broker and removes it from the ISR. If the broker was the leader, another broker is elected.
     pub fn crash(&mut self, broker: u16) {
         let incarnation = Incarnation(self.life(broker));
         self.push(b(broker), WorldFact::ProcessCrashed { incarnation, kind: CrashKind::Process });
@@ -22,7 +22,7 @@ impl Cluster {
         self.push(k(1), ControllerFact::BrokerFenced { broker: BrokerId(broker), epoch });
     }
 
-    /// It restarts, recovers its log, catches up and joins the ISR again.
+    /// Makes a broker restart, recover its log, catch up, and rejoin the ISR.
     pub fn come_back(&mut self, broker: u16) {
         self.restart(broker);
         self.recover(broker, self.end(broker));
@@ -44,7 +44,7 @@ impl Cluster {
         self.push(b(broker), RaftFact::MetadataApplied { end: self.metadata_end });
     }
 
-    /// A broker recovers its log up to `end`.
+    /// Makes a broker recover its log up to `end`.
     pub fn recover(&mut self, broker: u16, end: u64) {
         self.log_mut(broker).truncate(usize::try_from(end).expect("small"));
         let there = (0..).zip(self.log(broker)).filter(|(offset, _)| !self.is_gap(broker, *offset));
