@@ -10,7 +10,7 @@
 use std::error::Error;
 use std::fs;
 
-use tribunal::{Duration, Mistake, Scenario};
+use tribunal::{Duration, ScenarioError, Scenario};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let scenario = orders("1")?;
@@ -35,7 +35,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// Builds a scenario with three brokers in which the leader crashes while a producer is sending. Returns an error if the scenario
 /// is invalid, for example with `acks=2`.
-fn orders(acks: &str) -> Result<Scenario, Mistake> {
+fn orders(acks: &str) -> Result<Scenario, ScenarioError> {
     Scenario::builder("orders")
         .duration(Duration::from_secs(5))
         .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))

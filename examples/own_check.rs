@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use proptest::prop_assert;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
-use tribunal::{ClientFact, Duration, Fact, Mistake, Scenario, Status};
+use tribunal::{ClientFact, Duration, Fact, ScenarioError, Scenario, Status};
 
 fn main() {
     for commit in ["before", "after"] {
@@ -45,7 +45,7 @@ fn bills_once(commit: &str, crash_ms: u64, seed: u64) -> Result<(), TestCaseErro
 
 /// Builds a scenario in which a shop sends orders and a service in the `billing` group processes them. Returns an error if the
 /// scenario is invalid.
-fn billing(commit: &str, crash_ms: u64) -> Result<Scenario, Mistake> {
+fn billing(commit: &str, crash_ms: u64) -> Result<Scenario, ScenarioError> {
     Scenario::builder("billing")
         .duration(Duration::from_secs(8))
         .topic("orders", |topic| topic.replication_factor(3))

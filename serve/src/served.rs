@@ -14,7 +14,7 @@ use crate::{Caller, Opened, now, open};
 /// let cluster = tribunal_serve::Served::start(None, 1)?;
 /// let servers = cluster.bootstrap();
 /// // Connect the application's client to `servers`, then inject a fault:
-/// cluster.strike("crash = \"leader(orders-0)\"\nrestart-after = \"3s\"")?;
+/// cluster.inject("crash = \"leader(orders-0)\"\nrestart-after = \"3s\"")?;
 /// # Ok::<(), String>(())
 /// ```
 pub struct Served {
@@ -63,13 +63,19 @@ impl Served {
     /// except `at`, one per line. For example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`.
     ///
     /// Returns an error if the fault is invalid or its target does not exist.
-    pub fn strike(&self, action: &str) -> Result<(), String> {
+    pub fn inject(&self, action: &str) -> Result<(), String> {
         let ended = || "the cluster has stopped".to_owned();
         let (done, result) = sync_channel(1);
         let orders = self.orders.as_ref().ok_or_else(ended)?;
         orders.send(FaultOrder { action: action.to_owned(), done }).map_err(|_| ended())?;
         self.caller.call();
         result.recv().map_err(|_| ended())?
+    }
+
+    /// The former name of [`Served::inject`].
+    #[doc(hidden)]
+    pub fn strike(&self, action: &str) -> Result<(), String> {
+        self.inject(action)
     }
 }
 

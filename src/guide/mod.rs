@@ -14,7 +14,7 @@
 //!     // Print the answer and the steps that determine it.
 //!     println!("{} {:?}", question.answer.statement, question.answer.because);
 //! }
-//! # Ok::<(), tribunal::Mistake>(())
+//! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
 //! [`choices`] builds the multiple-choice options, [`gauge`] tracks the value that a question asks about, and `words` formats the

@@ -105,8 +105,9 @@ pub(super) fn statement(value: GaugeValue, measure: &Measure, names: &Names, whe
             format!("the check {check} has {}been violated", if value == GaugeValue::Truth(true) { "" } else { "not " })
         }
     };
-    let when = when.replacen('a', "A", 1);
-    format!("{when}, {what}.")
+    let mut letters = when.chars();
+    let first: String = letters.next().into_iter().flat_map(char::to_uppercase).collect();
+    format!("{first}{}, {what}.", letters.as_str())
 }
 
 /// Returns the Kafka rule that explains an answer, for learners who answered incorrectly. Returns `None` if the cited steps are

@@ -3,7 +3,7 @@
 use toml::Table;
 
 use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::{Line, Mistake, Scenario, read_time, time_text};
+use crate::scenario::{Line, ScenarioError, Scenario, read_time, time_text};
 use crate::time::{Duration, Timestamp};
 
 /// The cluster definition of a session.
@@ -112,7 +112,7 @@ impl ClusterText {
     ///
     /// Also returns the names of the scenario's clients, which are omitted from the session. Returns an error if the scenario is
     /// invalid.
-    pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), Mistake> {
+    pub fn served(scenario: Option<&Scenario>, now: Timestamp) -> Result<(Self, Vec<String>), ScenarioError> {
         let text = scenario.map_or(SERVED, |scenario| &scenario.text);
         let mut root: Table = toml::from_str(text).map_err(|error| super::limits::mistake(error.to_string(), None))?;
         let left_out = ["producers", "consumers"].into_iter().flat_map(|list| {

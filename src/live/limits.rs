@@ -1,7 +1,7 @@
 //! Session limits. They keep a session within the limits of a scenario file, so that a saved session can always be run.
 
 use super::script::{ScriptEntry, SessionScript};
-use crate::scenario::{BYTES_MAX, DURATION_MAX, Mistake};
+use crate::scenario::{BYTES_MAX, DURATION_MAX, ScenarioError};
 use crate::time::{Duration, Instant};
 
 const FAULTS_MAX: usize = 30_000;
@@ -14,7 +14,7 @@ pub(super) fn last_command_time() -> Instant {
 }
 
 /// Returns an error if adding the entries would exceed the session's limit on duration, size or number of faults.
-pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]) -> Result<(), Mistake> {
+pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]) -> Result<(), ScenarioError> {
     let size = script.size() + entries.iter().map(ScriptEntry::size).sum::<usize>();
     let has_fault = entries.iter().any(|entry| matches!(entry, ScriptEntry::Fault { .. }));
     let message = if at >= last_command_time() {
@@ -30,9 +30,9 @@ pub(super) fn check(script: &SessionScript, at: Instant, entries: &[ScriptEntry]
 }
 
 /// Creates an error that depends on the session's state, and that the scenario reader therefore cannot detect.
-pub(super) fn mistake(message: String, help: Option<String>) -> Mistake {
+pub(super) fn mistake(message: String, help: Option<String>) -> ScenarioError {
     let (file, source_text) = ("session".to_owned(), String::new());
-    Mistake { file, line: 1, column: 1, span: (0, 0), message, help, source_text }
+    ScenarioError { file, line: 1, column: 1, span: (0, 0), message, help, source_text }
 }
 
 #[cfg(test)]

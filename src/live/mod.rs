@@ -31,7 +31,7 @@ use crate::event::{ClientFact, ControllerFact, Event, Fact, FaultFact, Names, Se
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
-use crate::scenario::{DURATION_MAX, Mistake, Scenario, When};
+use crate::scenario::{DURATION_MAX, ScenarioError, Scenario, When};
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
@@ -125,11 +125,11 @@ impl Live {
     }
 
     /// Starts the cluster that a [`ClusterText`] defines, ready for a gate. Returns an error if the definition is invalid.
-    pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, Mistake> {
+    pub fn start_cluster(seed: u64, cluster: ClusterText) -> Result<Self, ScenarioError> {
         Self::run(SessionScript::of_cluster(seed, cluster), Some(Vec::new()))
     }
 
-    fn run(mut script: SessionScript, early: Option<Vec<LocatedEvent>>) -> Result<Self, Mistake> {
+    fn run(mut script: SessionScript, early: Option<Vec<LocatedEvent>>) -> Result<Self, ScenarioError> {
         let applications = script.add_applications_of_faults();
         let seed = script.seed();
         let scenario = Scenario::read(&script.whole(DURATION_MAX), "session")?;
@@ -310,7 +310,7 @@ impl Live {
     }
 
     /// Runs an `[[admin]]` command (a `do` value) and waits for its response. An invalid command fails and has no effect.
-    pub fn order(&mut self, command: &str) -> Result<Answer, Mistake> {
+    pub fn order(&mut self, command: &str) -> Result<Answer, ScenarioError> {
         self.responses.clear();
         self.execute(vec![ScriptEntry::Admin(command.to_owned())])?;
         // Responses to earlier, interrupted commands arrive first.
@@ -329,7 +329,7 @@ impl Live {
     }
 
     /// Starts a consumer and returns its name and process id. Returns the same errors as [`Live::order`].
-    pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), Mistake> {
+    pub fn start_reader(&mut self, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
         let (id, number) = self.script.next_client('c');
         let keys = reader.as_keys();
         self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys }])?;
@@ -343,7 +343,7 @@ impl Live {
     /// [`Live::take_news`] reports the consumer's activity.
     ///
     /// Returns an error if the name is taken, in addition to the errors of [`Live::order`].
-    pub fn start_member(&mut self, name: Option<&str>, reader: &ReaderText) -> Result<(String, ProcessId), Mistake> {
+    pub fn start_member(&mut self, name: Option<&str>, reader: &ReaderText) -> Result<(String, ProcessId), ScenarioError> {
         let (next, number) = self.script.next_client('c');
         let id = name.map_or(next, str::to_owned);
         if self.script.has_client(&id) {
@@ -362,7 +362,7 @@ impl Live {
     }
 
     /// Closes a consumer and waits until it has left its group, if it has one. Returns the same errors as [`Live::order`].
-    pub fn stop_reader(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), Mistake> {
+    pub fn stop_reader(&mut self, id: &str, process: ProcessId, has_group: bool) -> Result<(), ScenarioError> {
         self.execute(vec![ScriptEntry::Close { id: id.to_owned() }])?;
         // A consumer without a group emits no event to wait for.
         let limit = if has_group { Duration::from_secs(5) } else { Duration::from_millis(1) };
@@ -373,7 +373,7 @@ impl Live {
     /// Injects a fault immediately. `action` contains the keys of a `[[faults]]` table, one per line and without any times. If
     /// `ends_by` names the fault's duration key, the fault lasts until [`Live::end_fault`] is called. Returns the same errors as
     /// [`Live::order`].
-    pub fn fault(&mut self, action: &str, ends_by: Option<&'static str>) -> Result<Struck, Mistake> {
+    pub fn fault(&mut self, action: &str, ends_by: Option<&'static str>) -> Result<Struck, ScenarioError> {
         if has_table_header(action) {
             let message = "a fault can contain only keys, not a table header such as [[faults]]".to_owned();
             return Err(limits::mistake(message, Some("inject each fault separately".to_owned())));
@@ -548,7 +548,7 @@ impl Live {
     ///
     /// Returns the processes that each fault target matches, or `None` if a fault matches no process. A fault without a target is
     /// left out of the script, because `run` would reject the saved scenario.
-    fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, Mistake> {
+    fn execute(&mut self, entries: Vec<ScriptEntry>) -> Result<Option<Vec<Vec<ProcessId>>>, ScenarioError> {
         // Two commands must not share a timestamp, but some commands, such as starting a consumer, do not advance the simulation.
         if self.now() < self.last_command_at {
             self.run_until(self.last_command_at, |_| false);

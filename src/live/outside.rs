@@ -13,7 +13,7 @@ use super::script::{ClientTable, ScriptEntry};
 use crate::broker::Broker;
 use crate::event::{Event, RunFacts};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{AnswerSpec, DURATION_MAX, Mistake, Scenario};
+use crate::scenario::{AnswerSpec, DURATION_MAX, ScenarioError, Scenario};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;
@@ -253,10 +253,15 @@ fn targets_of(action: &str) -> Vec<String> {
             .iter()
             .filter_map(|key| table.get(*key))
             .for_each(|value| strings(value, &mut found));
-        let answer = table.get("answer").and_then(toml::Value::as_str);
+        let answer = response_fault(&table);
         found.extend(answer.and_then(AnswerSpec::client_in).map(str::to_owned));
     }
     found
+}
+
+/// Returns the value of a fault's `response` key, which was called `answer` in earlier releases.
+pub(super) fn response_fault(fault: &toml::Table) -> Option<&str> {
+    fault.get("response").or_else(|| fault.get("answer"))?.as_str()
 }
 
 /// Renames the client in a response fault's `client=` filter.
@@ -279,7 +284,7 @@ fn is_application(name: &str) -> bool {
 }
 
 /// Builds the contents of the first event for a session with the given scenario text. Returns an error if the text is invalid.
-pub(super) fn run_facts(text: &str, seed: u64) -> Result<RunFacts, Mistake> {
+pub(super) fn run_facts(text: &str, seed: u64) -> Result<RunFacts, ScenarioError> {
     let scenario = Scenario::read(text, "session")?;
     Ok(World::new(&scenario, seed, &[], true).run_facts(&scenario, seed))
 }

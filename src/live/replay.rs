@@ -14,7 +14,7 @@ use super::session_file::{BYTES_MAX, KIND, SessionPart, check_value};
 use crate::event::Fact;
 use crate::event::canonical::Field as _;
 use crate::ids::Step;
-use crate::scenario::{self, Mistake, Scenario};
+use crate::scenario::{self, ScenarioError, Scenario};
 use crate::sim::assertion::guarded;
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::{LocatedEvent, World};
@@ -220,7 +220,7 @@ impl Replayed {
 }
 
 fn read(text: &str) -> Result<Scenario, String> {
-    Scenario::read(text, "session").map_err(|mistake: Mistake| mistake.message)
+    Scenario::read(text, "session").map_err(|mistake: ScenarioError| mistake.message)
 }
 
 /// Builds a session's trace from its events and its final scenario text.

@@ -162,7 +162,7 @@ impl SessionScript {
         let mut applications = BTreeMap::new();
         let faults: toml::Table = self.cluster.faults.parse().unwrap_or_default();
         let faults = faults.get("faults").and_then(toml::Value::as_array).into_iter().flatten();
-        let answers = faults.filter_map(|fault| fault.get("answer")?.as_str());
+        let answers = faults.filter_map(|fault| super::outside::response_fault(fault.as_table()?));
         let expected = self.cluster.expected.clone();
         let clients: BTreeSet<&str> =
             answers.filter_map(AnswerSpec::client_in).chain(expected.iter().map(String::as_str)).collect();

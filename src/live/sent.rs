@@ -5,7 +5,7 @@ use super::{COMMAND_TIMEOUT, Live, RecordText, client, client_text};
 use crate::error::ErrorCode;
 use crate::event::{ClientFact, Fact, ProducerState, TransactionCall};
 use crate::ids::{Offset, SendId, TopicPartition};
-use crate::scenario::Mistake;
+use crate::scenario::ScenarioError;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sent {
@@ -29,13 +29,13 @@ pub enum Transacted {
 impl Live {
     /// Sends a record to a topic and waits for the result. The first record for a topic starts a producer for that topic. Returns
     /// the same errors as [`Live::order`].
-    pub fn send(&mut self, topic: &str, record: &RecordText) -> Result<Sent, Mistake> {
+    pub fn send(&mut self, topic: &str, record: &RecordText) -> Result<Sent, ScenarioError> {
         self.send_with(topic, &[], record)
     }
 
     /// Like [`Live::send`], but with a producer configuration. Each distinct configuration uses a separate producer. Returns the
     /// same errors as [`Live::order`].
-    pub fn send_with(&mut self, topic: &str, config: &[(String, String)], record: &RecordText) -> Result<Sent, Mistake> {
+    pub fn send_with(&mut self, topic: &str, config: &[(String, String)], record: &RecordText) -> Result<Sent, ScenarioError> {
         let mut keys = vec![format!("topic = {}", quoted(topic))];
         keys.extend(client_text::config_key(config));
         let mut entries = Vec::new();
@@ -67,7 +67,7 @@ impl Live {
     /// # Panics
     ///
     /// Panics if the call takes an argument (`send` or `sendOffsetsToTransaction`).
-    pub fn transact(&mut self, topic: &str, config: &[(String, String)], call: TransactionCall) -> Result<Transacted, Mistake> {
+    pub fn transact(&mut self, topic: &str, config: &[(String, String)], call: TransactionCall) -> Result<Transacted, ScenarioError> {
         let mut keys = vec![format!("topic = {}", quoted(topic))];
         keys.extend(client_text::config_key(config));
         let mut entries = Vec::new();

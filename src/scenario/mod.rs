@@ -29,6 +29,7 @@ pub(crate) use reader::client_names::is_reserved;
 pub(crate) use reader::disk_faults::disk_fault_word;
 use reader::read::KINDS;
 
+pub use changes::settings::current_setting_name;
 pub use code::builder::ScenarioBuilder;
 pub use code::builder_parts::{ConsumerBuilder, FaultBuilder, ProducerBuilder, TopicBuilder};
 pub use embedded::{CHAOS, FOUND, LESSONS, MUSEUM, USE_CASES, embedded, stories};

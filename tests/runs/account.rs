@@ -12,7 +12,7 @@ use tribunal::trial::remedy;
 use tribunal::trial::{Outcome, Trial};
 
 fn hold(scenario: &Scenario) -> Outcome {
-    Trial::of(scenario).with_account().run(scenario.seed)
+    Trial::of(scenario).with_client_summary().run(scenario.seed)
 }
 
 fn read(text: &str) -> Scenario {

@@ -59,7 +59,7 @@ fn the_busiest_partition_of_p4_is_that_of_the_slow_broker() {
 #[test]
 fn a_long_queue_does_not_keep_records_from_the_slow_broker_of_p4() {
     let more = p4().with_settings(&[("producer.p1.load.rate".to_owned(), "2000".to_owned())]).expect("a load has a rate");
-    let counts = hold(&more.with_luck(Luck::Seeded).expect("luck is a word"), 1).counts;
+    let counts = hold(&more.with_randomness(Luck::Seeded).expect("luck is a word"), 1).counts;
     assert!(counts.busiest_partition_sends * 10 > counts.sends * 8, "{} of {}", counts.busiest_partition_sends, counts.sends);
 }
 

@@ -1,6 +1,6 @@
 //! Tests custom checks that a program supplies.
 
-use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, ReplicaFact, RunState, Scenario, Status, Trial};
+use tribunal::{ClientFact, Duration, Event, Fact, CustomCheck, ReplicaFact, RunState, Scenario, Status, Trial};
 
 fn scenario() -> Scenario {
     Scenario::builder("orders")
@@ -19,7 +19,7 @@ struct Watermarks {
     limit: Option<u64>,
 }
 
-impl OwnCheck for Watermarks {
+impl CustomCheck for Watermarks {
     fn name(&self) -> &'static str {
         "watermarks"
     }
@@ -74,7 +74,7 @@ fn an_own_check_runs_over_many_seeds_and_one_that_tested_nothing_fails() {
     #[derive(Default)]
     struct Reads(u64);
 
-    impl OwnCheck for Reads {
+    impl CustomCheck for Reads {
         fn name(&self) -> &'static str {
             "reads"
         }

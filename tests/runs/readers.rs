@@ -67,7 +67,7 @@ restart-after = "4s"
 "#;
     let scenario = Scenario::read(text, "left.toml").expect("it is well formed");
     for seed in 1..6 {
-        let outcome = Trial::of(&scenario).keep_trace(false).with_account().run(seed);
+        let outcome = Trial::of(&scenario).keep_trace(false).with_client_summary().run(seed);
         let readers = outcome.account.expect("it was kept").readers;
         let longest = readers.first().expect("there is a group").without_reads.length;
         assert!(longest < Duration::from_secs(8), "seed {seed}: {longest:?}");

@@ -8,7 +8,7 @@ use tribunal::choice::{ChoiceKind, Pin, Subject};
 use tribunal::config::Truncation;
 use tribunal::event::{Acks, CrashKind};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId};
-use tribunal::scenario::{FaultAction, Mistake, Role, Scenario, Target, When, stories};
+use tribunal::scenario::{FaultAction, ScenarioError, Role, Scenario, Target, When, stories};
 use tribunal::time::{Duration, Instant};
 
 fn lost_ack() -> Scenario {
@@ -85,7 +85,7 @@ fn a_topics_size_and_a_producers_load_are_set_too() {
     assert_eq!((load.rate, load.from, load.until, load.keys), (20, Instant(2_500_000), Instant(4_000_000), 16));
     let message = |key: &str, value: &str| match lost_ack().with_settings(&set(&[(key, value)])) {
         Ok(_) => panic!("{key}={value} is taken"),
-        Err(Mistake { message, help, .. }) => format!("{message} ({})", help.unwrap_or_default()),
+        Err(ScenarioError { message, help, .. }) => format!("{message} ({})", help.unwrap_or_default()),
     };
     assert_eq!(message("producer.p1.load.keys", "3"), "a load needs `rate` (set `load.rate` as well)");
     assert_eq!(message("producer.p1.load", "3"), "`load` has another name in settings (write `producer.NAME.load.KEY`)");
@@ -113,7 +113,7 @@ fn the_written_expectation_and_the_rules_judge_only_their_own_settings() {
 fn a_wrong_setting_is_pointed_at_where_it_was_typed() {
     let message = |key: &str, value: &str| match lost_ack().with_settings(&set(&[(key, value)])) {
         Ok(_) => panic!("{key}={value} is taken"),
-        Err(Mistake { file, source_text, span, message, help, .. }) => {
+        Err(ScenarioError { file, source_text, span, message, help, .. }) => {
             let meant = source_text.get(span.0..span.1).unwrap_or_default().to_owned();
             format!("{file} {source_text} [{meant}] {message} ({})", help.unwrap_or_default())
         }

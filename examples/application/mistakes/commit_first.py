@@ -1,6 +1,6 @@
 """An order is committed before it is packed. If packing fails, nobody packs it any more.
 
-tribunal test --each orders=parcels --answer Produce=INVALID_RECORD,topic=parcels,from=5 -- python3 commit_first.py careless
+tribunal test --each orders=parcels --response-fault Produce=INVALID_RECORD,topic=parcels,from=5 -- python3 commit_first.py careless
 """
 import sys
 

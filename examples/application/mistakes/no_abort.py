@@ -1,6 +1,6 @@
 """After an error the next transaction is begun, and the one before is never aborted. Readers wait behind it.
 
-tribunal test --count invoices=20 --answer Produce=INVALID_RECORD,topic=ledger,from=5 -- python3 no_abort.py careless
+tribunal test --count invoices=20 --response-fault Produce=INVALID_RECORD,topic=ledger,from=5 -- python3 no_abort.py careless
 """
 import sys
 

@@ -1,6 +1,6 @@
 """A producer that gives up at the first error, though the brokers only ask it to come again.
 
-tribunal test --count orders=100 --answer Produce=NOT_ENOUGH_REPLICAS,from=2 -- python3 no_retry.py careless
+tribunal test --count orders=100 --response-fault Produce=NOT_ENOUGH_REPLICAS,from=2 -- python3 no_retry.py careless
 """
 from common import CARELESS, SERVERS
 from confluent_kafka import Producer

@@ -9,7 +9,7 @@ fn grade<F: Future<Output = KafkaResult<()>> + 'static>(pack: fn(String) -> F) -
     let scenario = Scenario::load("packing.toml".as_ref()).expect("the scenario is valid");
     service("packers", move |env| pack(env.bootstrap_servers().to_owned()))
         .each("orders", "parcels")
-        .allow("again")
+        .allow("reprocessed")
         .run_seeds(&scenario, 0..50)
 }
 

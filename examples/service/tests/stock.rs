@@ -22,9 +22,9 @@ fn shop() -> Scenario {
 
 /// Asserts that the goods for each order are reserved under any fault. Duplicate reservations are allowed.
 fn reserves_all(stock: ServiceTrial, cases: u32) {
-    let stock = stock.each("orders", "reserved").allow("again").settling(Duration::from_secs(20));
+    let stock = stock.each("orders", "reserved").allow("reprocessed").settling(Duration::from_secs(20));
     proptest!(testing::config(cases), |(shop in testing::faults_for(&shop()))| {
-        stock.kept(&shop, 0..2)?;
+        stock.check_seeds(&shop, 0..2)?;
     });
 }
 // ANCHOR_END: test
@@ -51,7 +51,7 @@ fn a_failing_scenario_is_made_small_with_its_service() {
     let shop = faults.into_iter().fold(shop(), |shop, fault| shop.with_fault(fault).expect("a good fault"));
     let message = catch_unwind(|| {
         let stock = service("stock", |env| stock::reserve(env.bootstrap_servers().to_owned()));
-        stock.each("orders", "reserved").allow("again").assert_kept(&shop, 0..2);
+        stock.each("orders", "reserved").allow("reprocessed").assert_passed(&shop, 0..2);
     });
     let message = message.expect_err("it loses orders").downcast::<String>().expect("a text");
     assert!(message.starts_with("each: reserved has not one record for each of orders: "), "{message}");

@@ -6,7 +6,7 @@ use rdkafka::config::ClientConfig;
 use rdkafka::consumer::StreamConsumer;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tribunal::service::{Env, service};
-use tribunal::{Event, Fact, Failure, OwnCheck, RunState, Scenario, WorldFact};
+use tribunal::{Event, Fact, Failure, CustomCheck, RunState, Scenario, WorldFact};
 
 fn calm() -> Scenario {
     let text =
@@ -60,7 +60,7 @@ fn a_check_without_a_case_is_no_success() {
     /// A check that counts crashes, which never happen in this scenario.
     struct Crashes(u64);
 
-    impl OwnCheck for Crashes {
+    impl CustomCheck for Crashes {
         fn name(&self) -> &'static str {
             "crashes"
         }

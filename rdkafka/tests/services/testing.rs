@@ -7,7 +7,7 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use tribunal::scenario::{CHAOS, LESSONS, MUSEUM};
 use tribunal::testing::{self, DrawnScenario};
-use tribunal::{ClientFact, Duration, Event, Fact, OwnCheck, RunState, Scenario, Status};
+use tribunal::{ClientFact, Duration, Event, Fact, CustomCheck, RunState, Scenario, Status};
 
 fn orders() -> Scenario {
     let orders = Scenario::builder("orders")
@@ -71,7 +71,7 @@ proptest! {
 
     #[test]
     fn promises_hold_under_drawn_faults(scenario in testing::faults_for(&orders())) {
-        testing::kept(&scenario, 0..1)?;
+        testing::check_seeds(&scenario, 0..1)?;
     }
 }
 
@@ -80,7 +80,7 @@ proptest! {
 
     #[test]
     fn promises_hold_in_drawn_scenarios(scenario in testing::scenarios()) {
-        testing::kept(&scenario, 0..1)?;
+        testing::check_seeds(&scenario, 0..1)?;
     }
 }
 
@@ -91,7 +91,7 @@ fn promises_hold_in_thousands_of_draws() {
     let failed: Vec<String> = drawn
         .zip(0..)
         .filter_map(|(scenario, seed)| {
-            let not_kept = testing::kept(&scenario, seed..seed + 1).err()?;
+            let not_kept = testing::check_seeds(&scenario, seed..seed + 1).err()?;
             Some(format!("{not_kept}\n{}", scenario.text))
         })
         .collect();
@@ -120,7 +120,7 @@ fn panic_of(test: impl Fn() + std::panic::UnwindSafe) -> String {
 
 #[test]
 fn an_assertion_prints_a_small_scenario_that_fails_and_its_command() {
-    let message = panic_of(|| testing::assert_kept(&careless(), 0..5));
+    let message = panic_of(|| testing::assert_passed(&careless(), 0..5));
     assert!(message.starts_with("any-ack-durable: "), "{message}");
     let (_, text) = message.split_once("fails in the same way:\n\n").expect("a scenario");
     let (text, command) = text.split_once("\n\nTo see the run:\n  tribunal watch ").expect("a command");
@@ -137,7 +137,7 @@ struct OnePartition {
     reads: u64,
 }
 
-impl OwnCheck for OnePartition {
+impl CustomCheck for OnePartition {
     fn name(&self) -> &'static str {
         "one partition/only"
     }
@@ -155,10 +155,10 @@ impl OwnCheck for OnePartition {
 
 #[test]
 fn an_own_check_is_made_small_too() {
-    let message = panic_of(|| testing::assert_kept_with(&orders(), 0..3, OnePartition::default));
+    let message = panic_of(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
     assert!(message.starts_with("one partition/only: 1 was read\n3 of 3 seeds fail, the first is 0."), "{message}");
     assert!(message.ends_with("-one-partition-only.toml"), "{message}");
-    let not_kept = testing::kept_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
+    let not_kept = testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
     assert_eq!((not_kept.failure().seed, not_kept.scenario().seed), (4, 4));
     assert!(not_kept.to_string().lines().count() < 6, "proptest prints the scenario: {not_kept}");
 }
@@ -166,12 +166,12 @@ fn an_own_check_is_made_small_too() {
 #[test]
 fn runs_without_a_case_are_no_success() {
     let quiet = Scenario::builder("quiet").topic("orders", |topic| topic).build().expect("it is right");
-    let said = |result: Result<(), testing::NotKept>| result.expect_err("nothing was tested").to_string();
-    assert_eq!(said(testing::kept(&quiet, 0..2)), "records: no record was acknowledged or read, so nothing was tested");
-    assert_eq!(said(testing::kept(&orders(), 0..0)), "seeds: there are none, so nothing was tested");
-    let own = said(testing::kept_with(&quiet, 0..2, OnePartition::default));
+    let said = |result: Result<(), testing::TestFailure>| result.expect_err("nothing was tested").to_string();
+    assert_eq!(said(testing::check_seeds(&quiet, 0..2)), "records: no record was acknowledged or read, so nothing was tested");
+    assert_eq!(said(testing::check_seeds(&orders(), 0..0)), "seeds: there are none, so nothing was tested");
+    let own = said(testing::check_seeds_with(&quiet, 0..2, OnePartition::default));
     assert_eq!(own, "one partition/only: no run had a case for it, so nothing was tested");
     let idle = tribunal::service("idle", async |_| {});
-    let service = said(idle.kept(&quiet, 0..2));
+    let service = said(idle.check_seeds(&quiet, 0..2));
     assert_eq!(service, "service: no record was written and no group has read, so nothing was tested");
 }

@@ -8,6 +8,7 @@ use toml::de::DeValue;
 use crate::config::{ConfigError, Hint, Lookup, Owner, Synonym, nearest};
 use crate::scenario::error::{Read, ScenarioError, SourceText};
 use crate::scenario::format::document::{KeyItem, ReadTable, TableEntry};
+use crate::scenario::format::security_tables::USER;
 use crate::scenario::format::tables::VARIANTS;
 use crate::scenario::reader::client_names::COUNT_MAX;
 
@@ -129,6 +130,14 @@ fn names(root: &ReadTable<'_>, list: &str, key: &str) -> Vec<String> {
         names.push(name.to_owned());
     }
     names
+}
+
+/// Returns the current name of a setting. For example, `user.shop.may` is the former name of `user.shop.acls`.
+#[must_use]
+pub fn current_setting_name(setting: &str) -> String {
+    let user_key = setting.rsplit_once('.').filter(|_| setting.starts_with("user."));
+    let renamed = user_key.and_then(|(user, key)| Some((user, USER.keys.iter().find(|spec| spec.is_named(key))?.name)));
+    renamed.map_or_else(|| setting.to_owned(), |(user, key)| format!("{user}.{key}"))
 }
 
 /// `user.NAME.KEY` or `certificate.OF.KEY`; `None` for other settings.

@@ -4,10 +4,10 @@ use tribunal::check::Status;
 use tribunal::scenario::Scenario;
 use tribunal::trial::*;
 
-use tribunal::scenario::Mistake;
+use tribunal::scenario::ScenarioError;
 use tribunal::time::Duration;
 
-fn read(rest: &str) -> Result<Scenario, Mistake> {
+fn read(rest: &str) -> Result<Scenario, ScenarioError> {
     let head = "name = \"input\"\nduration = \"5s\"\n[cluster]\nbrokers = 1\n[[topics]]\nname = \"orders\"\n";
     Scenario::read(&format!("{head}{rest}"), "input.toml")
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use tribunal::config::nearest;
-use tribunal::scenario::{Mistake, Scenario};
+use tribunal::scenario::{ScenarioError, Scenario};
 
 use super::exercise::Exercise;
 use super::shop;
@@ -60,14 +60,14 @@ pub(super) struct StudentText<'a> {
 }
 
 impl StudentText<'_> {
-    pub(super) fn mistake(self, span: &Range<usize>, message: impl Into<String>, help: impl Into<String>) -> Mistake {
+    pub(super) fn mistake(self, span: &Range<usize>, message: impl Into<String>, help: impl Into<String>) -> ScenarioError {
         let inside = |at: usize| (0..=at.min(self.text.len())).rev().find(|at| self.text.is_char_boundary(*at)).unwrap_or(0);
         let (start, end) = (inside(span.start), inside(span.end));
         let before = self.text.get(..start).unwrap_or_default();
         let line = before.matches('\n').count() + 1;
         let column = before.rsplit('\n').next().unwrap_or_default().chars().count() + 1;
         let small = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-        Mistake {
+        ScenarioError {
             file: self.file.to_owned(),
             line: small(line),
             column: small(column),
@@ -79,7 +79,7 @@ impl StudentText<'_> {
     }
 
     /// Relocates an error from the scenario parser to `span` in the student's file.
-    fn moved(self, span: &Range<usize>, mistake: Mistake) -> Mistake {
+    fn moved(self, span: &Range<usize>, mistake: ScenarioError) -> ScenarioError {
         self.mistake(span, mistake.message, mistake.help.unwrap_or_default())
     }
 }
@@ -88,7 +88,7 @@ impl StudentAnswer {
     /// Parses a student's file. `story` is the exercise's scenario, and `file` is the name to use in error messages.
     ///
     /// Returns the first error in the file, if there is one. A Rust answer is not checked until the grader compiles it.
-    pub fn read(exercise: &Exercise, story: &Scenario, file: &str, text: &str) -> Result<Self, Mistake> {
+    pub fn read(exercise: &Exercise, story: &Scenario, file: &str, text: &str) -> Result<Self, ScenarioError> {
         if exercise.rust.is_some() {
             return Ok(Self { code: text.to_owned(), file: file.to_owned(), ..Self::default() });
         }
@@ -139,7 +139,7 @@ impl StudentAnswer {
 
     /// Validates each fault with the answer's settings applied, because a fault may refer to a partition that those settings
     /// create.
-    fn check_faults(&self, source: StudentText<'_>, story: &Scenario, parsed: &Spanned<DeTable<'_>>) -> Result<(), Mistake> {
+    fn check_faults(&self, source: StudentText<'_>, story: &Scenario, parsed: &Spanned<DeTable<'_>>) -> Result<(), ScenarioError> {
         let all = entries(parsed.get_ref());
         let Some(DeValue::Array(tables)) = all.iter().find(|entry| entry.key == "faults").map(|entry| entry.value) else {
             return Ok(());
@@ -188,7 +188,7 @@ fn help_for_key(exercise: &Exercise, key: &str) -> String {
     format!("this exercise accepts {}", parts.join(" and "))
 }
 
-fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, Mistake> {
+fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, ScenarioError> {
     match entry.value {
         DeValue::String(text) if text.chars().count() <= REASON_MAX => Ok(text.split_whitespace().collect::<Vec<_>>().join(" ")),
         DeValue::String(_) => {
@@ -203,12 +203,12 @@ fn whole(entry: &WrittenKey<'_>) -> Option<u64> {
     u64::from_str_radix(number.as_str(), number.radix()).ok()
 }
 
-fn said(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, Mistake> {
+fn said(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, ScenarioError> {
     whole(entry)
         .ok_or_else(|| source.mistake(&entry.span, format!("`{}` must be a non-negative integer", entry.key), "write the number without quotes"))
 }
 
-fn seed(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, Mistake> {
+fn seed(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, ScenarioError> {
     whole(entry).ok_or_else(|| source.mistake(&entry.span, "`seed` must be a non-negative integer", "for example, 7 or 0x2a17"))
 }
 
@@ -217,14 +217,15 @@ fn settings(
     exercise: &Exercise,
     story: &Scenario,
     table: &WrittenKey<'_>,
-) -> Result<Vec<(String, String)>, Mistake> {
+) -> Result<Vec<(String, String)>, ScenarioError> {
     let DeValue::Table(given) = table.value else {
         let example = exercise.may.set.first().map_or("", String::as_str);
         return Err(source.mistake(&table.span, "`set` must be a table", format!("write a [set] line, followed by {example:?} = …")));
     };
     let mut settings: Vec<(String, String)> = Vec::new();
     for entry in entries(given) {
-        if !exercise.may.set.iter().any(|known| known == entry.key) {
+        // Stored answers may use the former name of a setting.
+        if !exercise.may.set.contains(&tribunal::scenario::current_setting_name(entry.key)) {
             // Setting keys contain dots, so TOML parses an unquoted key as nested tables.
             let is_split = matches!(entry.value, DeValue::Table(_));
             let all = exercise.may.set.iter().map(String::as_str);
@@ -258,7 +259,7 @@ fn faults(
     exercise: &Exercise,
     list: &WrittenKey<'_>,
     values: &toml::Table,
-) -> Result<Vec<String>, Mistake> {
+) -> Result<Vec<String>, ScenarioError> {
     let help = "start each fault with a `[[faults]]` line";
     let DeValue::Array(tables) = list.value else {
         return Err(source.mistake(&list.key_span, "`faults` must be a list of tables", help));
@@ -287,7 +288,7 @@ fn faults(
 }
 
 /// Checks that a fault is of an allowed kind and targets one process. Otherwise, a single fault could stop the whole cluster.
-fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry: &WrittenKey<'_>) -> Result<(), Mistake> {
+fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry: &WrittenKey<'_>) -> Result<(), ScenarioError> {
     if TIMES.contains(&entry.key) {
         return Ok(());
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use tribunal::config::nearest;
-use tribunal::scenario::{Mistake, Scenario, embedded};
+use tribunal::scenario::{ScenarioError, Scenario, embedded};
 
 use super::grade::first_seed;
 use super::shop::{self, ShopPiece};
@@ -230,7 +230,7 @@ impl Exercise {
     }
 
     /// Returns the exercise's unmodified built-in scenario.
-    pub fn scenario(&self) -> Result<Scenario, Mistake> {
+    pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
         let (name, text) = embedded(&self.story).unwrap_or_else(|| panic!("{}: unknown built-in scenario `{}`", self.id, self.story));
         Scenario::read(text, &format!("{name}.toml"))
     }

@@ -8,7 +8,7 @@ use tribunal::check::{self, Account, Claim, Status};
 use tribunal::choice::Luck;
 use tribunal::guide::Guide;
 use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Expectation, Functions, Mistake, RuleBlock, Scenario, embedded};
+use tribunal::scenario::{Expectation, Functions, ScenarioError, RuleBlock, Scenario, embedded};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Trace, TraceError};
 use tribunal::trial::explore::{Plan, explore};
@@ -167,7 +167,7 @@ impl RunSpec {
             command += &format!(" --fault {}", quoted(fault));
         }
         if self.is_lucky {
-            command += " --luck seeded";
+            command += " --randomness seeded";
         }
         self.at.map_or(command.clone(), |at| format!("{command} --at {}", at.0))
     }
@@ -176,7 +176,7 @@ impl RunSpec {
 /// Evaluates every goal of an exercise. If the answer is a seed, the seed must not be lower than `first_seed`.
 ///
 /// Returns an error if the answer's settings conflict with a goal's settings, or if a Rust answer does not compile.
-pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Result<Report, Mistake> {
+pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Result<Report, ScenarioError> {
     if let Some(task) = &exercise.rust {
         return rust::grade(exercise, task, answer, first_seed);
     }
@@ -185,7 +185,7 @@ pub fn grade(exercise: &Exercise, answer: &StudentAnswer, first_seed: u64) -> Re
         (None, Some(ask)) => judge_said(exercise, goal, answer, ask, first_seed),
         (None, None) => judge_moments(exercise, goal, answer, first_seed),
     };
-    Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, Mistake>>()?, ..Report::default() })
+    Ok(Report { goals: exercise.goals.iter().map(judged).collect::<Result<_, ScenarioError>>()?, ..Report::default() })
 }
 
 /// Checks that the answer is minimal, meaning that a lower answer fails at least one other goal. The lower answer is actually run,
@@ -206,7 +206,7 @@ fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: 
 
 /// Checks that the number in the answer equals the result of the query `ask` in a run with the answer's settings. A failure does
 /// not reveal the correct number.
-fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &str, first_seed: u64) -> Result<Judged, Mistake> {
+fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &str, first_seed: u64) -> Result<Judged, ScenarioError> {
     let key = exercise.may.say.as_deref().unwrap_or_default();
     let Some(said) = answer.said else {
         let miss = Miss { found: format!("your file has no line `{key} = …`"), why: goal.why.clone(), ..Miss::default() };
@@ -219,7 +219,7 @@ fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &st
 }
 
 /// Evaluates a goal with each of its fault timings, and stops at the first failure.
-fn judge_moments(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, first_seed: u64) -> Result<Judged, Mistake> {
+fn judge_moments(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, first_seed: u64) -> Result<Judged, ScenarioError> {
     let mut judged = judge(exercise, goal, answer, first_seed, None)?;
     for fault in &goal.moments {
         if judged.miss.is_some() {
@@ -238,7 +238,7 @@ pub(super) fn judge(
     answer: &StudentAnswer,
     first_seed: u64,
     functions: Option<Functions>,
-) -> Result<Judged, Mistake> {
+) -> Result<Judged, ScenarioError> {
     let judged = |miss, reached_by| Judged { text: goal.text.clone(), miss, reached_by };
     let without_run =
         |found, why: &str| Miss { run: None, rule: None, found, steps: Vec::new(), why: why.to_owned(), notes: Vec::new() };
@@ -252,7 +252,7 @@ pub(super) fn judge(
     }
     let mut run = run_of(exercise, goal, answer);
     let mut scenario = Scenario { functions: functions.unwrap_or_default(), ..scenario(goal, &run)? };
-    let hold = |scenario: &Scenario, seed, keep_trace| Trial::of(scenario).keep_trace(keep_trace).with_account().run(seed);
+    let hold = |scenario: &Scenario, seed, keep_trace| Trial::of(scenario).keep_trace(keep_trace).with_client_summary().run(seed);
     let needs_events = !goal.values.is_empty() || !goal.keys_in_order.is_empty() || !goal.orders.is_empty();
     let is_missed = |scenario: &Scenario, seed| found(goal, scenario, &hold(scenario, seed, needs_events)).is_some();
     if goal.seeds == 0 {
@@ -344,7 +344,7 @@ pub(super) fn run_of(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer) -
 }
 
 /// Builds the scenario for a run. The scenario's expectations come from the goal, and its guide contains only the goal's queries.
-pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, Mistake> {
+pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, ScenarioError> {
     let (name, text) =
         run.scenario.as_ref().map(|text| ("shop", text.as_str())).or_else(|| embedded(&run.story)).unwrap_or_else(|| {
             panic!("an exercise refers to `{}`, which is not a built-in scenario", run.story);
@@ -359,7 +359,7 @@ pub(super) fn scenario(goal: &Goal, run: &RunSpec) -> Result<Scenario, Mistake> 
         scenario = scenario.with_fault(fault)?;
     }
     if run.is_lucky {
-        scenario = scenario.with_luck(Luck::Seeded)?;
+        scenario = scenario.with_randomness(Luck::Seeded)?;
     }
     let is_ours = |text: &str| (0..goal.values.len()).any(|index| text == marker(index));
     scenario.guide.retain(|moment| is_ours(&moment.text));

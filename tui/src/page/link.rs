@@ -18,7 +18,7 @@ use flate2::Compression;
 use flate2::read::{DeflateDecoder, DeflateEncoder};
 
 /// The options that may follow the scenario name in a link. All except the last two are options of `tribunal watch`.
-const OPTIONS: [&str; 11] = ["seed", "set", "fault", "choose", "luck", "at", "view", "partition", "follow", "moment", "toml"];
+const OPTIONS: [&str; 11] = ["seed", "set", "fault", "choose", "randomness", "at", "view", "partition", "follow", "moment", "toml"];
 /// The maximum decompressed size of a scenario in a link, in bytes. Without a limit, a few kilobytes could expand to gigabytes.
 const TEXT_MAX: u64 = 1 << 20;
 
@@ -38,6 +38,8 @@ impl FrameLink {
         let mut link = Self { story: decoded(story), options: Vec::new() };
         for part in options.split('&').filter(|part| !part.is_empty()) {
             let (name, value) = part.split_once('=').unwrap_or((part, ""));
+            // Links from earlier releases use the former name of this option.
+            let name = if name == "luck" { "randomness" } else { name };
             if !OPTIONS.contains(&name) {
                 return Err(format!("unknown option `{name}` in the link; expected one of: {}", OPTIONS.join(", ")));
             }
@@ -186,6 +188,11 @@ mod tests {
              &choose=loss+b2-%3Eb3+fetch-response+%2317+=+drop&at=431&view=messages"
         );
         assert_eq!(FrameLink::parse(&format!("#{text}")), Ok(link));
+    }
+
+    #[test]
+    fn a_link_may_use_the_former_name_of_randomness() {
+        assert_eq!(FrameLink::parse("00-tour?luck=seeded"), Ok(FrameLink::of_command("tribunal watch 00-tour --randomness seeded")));
     }
 
     #[test]

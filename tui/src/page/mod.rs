@@ -28,7 +28,7 @@ use ratatui_core::layout::{Position, Rect, Size};
 use serde::{Deserialize, Serialize};
 use tribunal::Scenario;
 use tribunal::guide::Question;
-use tribunal::scenario::{FaultAction, FaultSpec, Mistake, embedded};
+use tribunal::scenario::{FaultAction, FaultSpec, ScenarioError, embedded};
 use tribunal::time::Duration;
 
 use crate::screen::keys::{self, BINDINGS, Binding, KeyCode, KeyContext, PressedKey};
@@ -189,8 +189,8 @@ impl From<String> for PageError {
     }
 }
 
-impl From<Mistake> for PageError {
-    fn from(mistake: Mistake) -> Self {
+impl From<ScenarioError> for PageError {
+    fn from(mistake: ScenarioError) -> Self {
         let units = |end: usize| mistake.source_text.get(..end).unwrap_or_default().encode_utf16().count();
         let span = (!mistake.source_text.is_empty()).then(|| (mistake.line, units(mistake.span.0), units(mistake.span.1)));
         let at = if span.is_some() { format!("{}:{}:{}", mistake.file, mistake.line, mistake.column) } else { mistake.file };

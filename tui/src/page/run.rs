@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tribunal::choice::Luck;
 use tribunal::event::Event;
-use tribunal::scenario::{Mistake, Scenario, embedded};
+use tribunal::scenario::{ScenarioError, Scenario, embedded};
 use tribunal::trace::life;
 
 use super::PageError;
@@ -21,7 +21,7 @@ use crate::stories::suggestion;
 pub(super) const EVENTS_MAX: u64 = 500_000;
 
 /// The link options that determine the run. The other options select a frame of that run.
-const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "luck"];
+const OF_RUN: [&str; 5] = ["seed", "set", "fault", "choose", "randomness"];
 
 /// The texts of scenarios that are not embedded, keyed by the names used in their links.
 pub type Texts = BTreeMap<String, String>;
@@ -73,14 +73,14 @@ fn scenario(name: &str, texts: &Texts) -> Result<(String, Scenario), PageError> 
 }
 
 fn with(scenario: &Scenario, option: &str, value: &str) -> Result<Scenario, PageError> {
-    let changed: Result<Scenario, Mistake> = match option {
+    let changed: Result<Scenario, ScenarioError> = match option {
         "set" => {
             let (key, value) = value.split_once('=').ok_or_else(|| format!("invalid setting `{value}`: expected KEY=VALUE"))?;
             scenario.with_settings(&[(key.trim().to_owned(), value.trim().to_owned())])
         }
         "fault" => scenario.with_fault(value),
         "choose" => scenario.with_pin(value),
-        "luck" => scenario.with_luck(if value == "none" { Luck::None } else { Luck::Seeded }),
+        "randomness" => scenario.with_randomness(if value == "none" { Luck::None } else { Luck::Seeded }),
         _ => return Ok(scenario.clone()),
     };
     Ok(changed?)

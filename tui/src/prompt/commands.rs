@@ -219,11 +219,12 @@ pub(super) static COMMANDS: [CommandSpec; 38] = [
     .options(faults::CUT_OPTIONS),
     command("loss", faults::loss, &[usage("loss b1 b2 10%", "drops a percentage of messages from b1 to b2")]),
     command("delay", faults::delay, &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2 by a fixed time, or a time in a range")]),
+    command("answer", faults::answer, &[]),
     command(
-        "answer",
+        "response",
         faults::answer,
         &[usage(
-            "answer Produce=drop[,client=ID]",
+            "response Produce=drop[,client=ID]",
             "drops the next response; Produce=2s delays it, and Produce=NOT_ENOUGH_REPLICAS returns that error",
         )],
     )

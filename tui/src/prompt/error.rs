@@ -3,7 +3,7 @@
 use std::fmt;
 
 use tribunal::error::ErrorCode;
-use tribunal::scenario::Mistake;
+use tribunal::scenario::ScenarioError;
 
 /// A command's error, together with any output that the command produced before it failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ impl CommandError {
     }
 
     /// Creates an error for a part of the command that the scenario parser rejected.
-    pub(super) fn from_mistake(code: ErrorCode, mistake: &Mistake) -> Self {
+    pub(super) fn from_mistake(code: ErrorCode, mistake: &ScenarioError) -> Self {
         let help = mistake.help.as_ref().map(|help| format!(" ({help})")).unwrap_or_default();
         Self::new(code, format!("{}{help}", mistake.message))
     }
@@ -102,10 +102,17 @@ impl CommandError {
     }
 }
 
+impl CommandError {
+    /// Returns `NAME: message`, for use inside a longer line.
+    pub(super) fn summary(&self) -> String {
+        format!("{}: {}", self.code.name(), self.message)
+    }
+}
+
 /// Formats the partial output, followed by `ERROR NAME: message`.
 impl fmt::Display for CommandError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.output)?;
-        if self.message.is_empty() { Ok(()) } else { write!(f, "ERROR {}: {}", self.code.name(), self.message) }
+        if self.message.is_empty() { Ok(()) } else { write!(f, "ERROR {}", self.summary()) }
     }
 }

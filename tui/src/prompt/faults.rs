@@ -177,9 +177,9 @@ pub(super) fn delay(options: &mut Options) -> Result<LineAction, CommandError> {
 }
 
 pub(super) fn answer(options: &mut Options) -> Result<LineAction, CommandError> {
-    let [text] = options.words()[..] else { return Err(usage_error("answer")) };
+    let [text] = options.words()[..] else { return Err(usage_error("response")) };
     let spec = AnswerSpec::read(text).map_err(CommandError::invalid)?;
-    let (fault, description) = (format!("answer = {}", quoted(text)), format!("answer {text}"));
+    let (fault, description) = (format!("response = {}", quoted(text)), format!("response {text}"));
     if spec.times.is_none() {
         return lasting(fault, ActiveFault { number: 0, sides: Vec::new(), description, ended_by: "heal" });
     }

@@ -172,7 +172,7 @@ fn delete_records(live: &mut Live, file: &Path) -> Result<String, CommandError> 
             Ok(responses) => format!("partition: {partition_name}\tlow_watermark: {}\n", low_watermark(&responses)),
             Err(error) => {
                 has_failed = true;
-                format!("partition: {partition_name}\terror: {}\n", error.to_string().trim_start_matches("ERROR "))
+                format!("partition: {partition_name}\terror: {}\n", error.summary())
             }
         };
     }

@@ -169,7 +169,7 @@ pub(super) fn send(
         Sent::Acknowledged(at, None) => format!("{topic}-{} at an unknown offset (with acks=0, the broker sends no response)", at.partition.0),
         // The request was sent but no response arrived, so a broker may still have stored the record.
         Sent::Unknown(code) => {
-            let why = CommandError::from_code(code, topic).to_string().trim_start_matches("ERROR ").to_owned();
+            let why = CommandError::from_code(code, topic).summary();
             return Err(CommandError::new(code, format!("the record may or may not have been stored ({why})")));
         }
         Sent::Refused(code @ ErrorCode::RequestTimedOut) => {

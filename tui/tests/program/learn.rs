@@ -6,16 +6,16 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use tribunal::scenario::{Mistake, embedded};
+use tribunal::scenario::{ScenarioError, embedded};
 use tribunal::trial::explore::{Plan, explore};
 use tribunal_tui::learn::grade::{FIRST_SEED, first_seed};
 use tribunal_tui::learn::{Exercise, Report, StudentAnswer, grade, text};
 
-fn graded(exercise: &Exercise, answer: &str) -> Result<Report, Mistake> {
+fn graded(exercise: &Exercise, answer: &str) -> Result<Report, ScenarioError> {
     graded_from(exercise, answer, FIRST_SEED)
 }
 
-fn graded_from(exercise: &Exercise, answer: &str, first_seed: u64) -> Result<Report, Mistake> {
+fn graded_from(exercise: &Exercise, answer: &str, first_seed: u64) -> Result<Report, ScenarioError> {
     let story = exercise.scenario().expect("a built-in scenario can be read");
     grade(exercise, &StudentAnswer::read(exercise, &story, &exercise.file(), answer)?, first_seed)
 }

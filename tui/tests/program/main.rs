@@ -6,6 +6,7 @@ mod application;
 mod binary;
 mod book;
 mod command_line;
+mod former_names;
 mod histories;
 mod learn;
 mod open;

@@ -382,7 +382,7 @@ fn a_test_in_rust_has_its_own_cluster() {
     let addresses: Vec<&str> = cluster.bootstrap().split(',').collect();
     assert_eq!(addresses.len(), 3);
     let mut client = Client::connect(addresses[0]);
-    cluster.strike("crash = \"b1\"").expect("it is up");
+    cluster.inject("crash = \"b1\"").expect("it is up");
     client.send(3, Version { number: 12, is_flexible: true }, &MetadataRequest::default());
     assert!(client.receive::<MetadataResponse>(Version { number: 12, is_flexible: true }, true).is_none());
     let mistake = cluster.strike("crash = \"b7\"").expect_err("there is no such broker");

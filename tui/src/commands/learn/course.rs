@@ -113,7 +113,7 @@ impl StudentCourse {
         let receipt = Receipt::of(&self.folder, &self.exercises, &self.progress);
         let file = self.folder.join(format!("{name}{ENDING}"));
         grading::write(&file, &receipt)?;
-        let answers = output::count(u64::try_from(receipt.answers.len()).unwrap_or(u64::MAX), "answer");
+        let answers = tribunal::event::counted(receipt.answers.len(), "answer");
         output::print(&format!("Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY", file.display()))
     }
 
@@ -251,7 +251,7 @@ impl StudentCourse {
     pub(super) fn solution(&self, exercise: &Exercise) -> Result<ExitVerdict, Problem> {
         let left = exercise.hints.len().saturating_sub(self.progress.hints(exercise.id));
         if left > 0 && !self.progress.is_passed(exercise.id) {
-            let hints = output::count(u64::try_from(left).unwrap_or(u64::MAX), "more hint");
+            let hints = tribunal::event::counted(left, "more hint");
             output::line(&format!("Try the hints first ({hints} available): tribunal learn hint {}", exercise.id))?;
             return Ok(ExitVerdict::NotMet);
         }

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use tribunal::scenario::Mistake;
+use tribunal::scenario::ScenarioError;
 
 use super::source::library;
 use super::words::forbidden;
@@ -53,7 +53,7 @@ pub fn is_available() -> bool {
 impl Program {
     /// Compiles the answer. Returns the first compiler error on failure, with a course-specific explanation if the answer uses a
     /// forbidden feature.
-    pub(super) fn compile(exercise: &Exercise, task: &RustTask, source: StudentText<'_>) -> Result<Self, Mistake> {
+    pub(super) fn compile(exercise: &Exercise, task: &RustTask, source: StudentText<'_>) -> Result<Self, ScenarioError> {
         if let Some((span, message, help)) = forbidden(source.text) {
             return Err(source.mistake(&span, message, help));
         }
@@ -136,7 +136,7 @@ impl Program {
 }
 
 /// Converts the first compiler error into an error with a location in the student's file.
-fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, messages: &str) -> Mistake {
+fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, messages: &str) -> ScenarioError {
     let errors = messages.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let errors: Vec<Value> = errors.filter(|message| text_of(message, "level") == "error").collect();
     let in_file = |error: &&Value| spans(error).any(|span| text_of(span, "file_name") == exercise.file());

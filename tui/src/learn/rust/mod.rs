@@ -24,7 +24,7 @@ mod words;
 
 use tribunal::check::{self, Status};
 use tribunal::ids::{Offset, Step};
-use tribunal::scenario::Mistake;
+use tribunal::scenario::ScenarioError;
 use tribunal::trial::{Outcome, Trial};
 
 use super::answer::{StudentAnswer, StudentText};
@@ -65,7 +65,7 @@ impl RustTask {
 /// Grades a Rust answer.
 ///
 /// Returns an error if the answer does not compile.
-pub(super) fn grade(exercise: &Exercise, task: &RustTask, answer: &StudentAnswer, first_seed: u64) -> Result<Report, Mistake> {
+pub(super) fn grade(exercise: &Exercise, task: &RustTask, answer: &StudentAnswer, first_seed: u64) -> Result<Report, ScenarioError> {
     let source = StudentText { file: &answer.file, text: &answer.code };
     let program = Program::compile(exercise, task, source)?;
     let cannot_run = |error| source.mistake(&(0..0), format!("cannot start the compiled answer: {error}"), "");
@@ -83,7 +83,7 @@ fn of_function(
     answer: &StudentAnswer,
     first_seed: u64,
     mut process: AnswerProcess,
-) -> Result<Report, Mistake> {
+) -> Result<Report, ScenarioError> {
     let reached = |text: String| Judged { text, miss: None, reached_by: None };
     let mut own = reached(format!("Your `{}` does not call the built-in function.", task.function));
     let mut same = reached("Your function matches the built-in function on small inputs.".to_owned());
@@ -120,7 +120,7 @@ fn of_function(
     }
     let functions = plugged::functions(&task.function);
     let run = || exercise.goals.iter().map(|goal| judge(exercise, goal, answer, first_seed, Some(functions))).collect();
-    let (judged, failure): (Result<Vec<Judged>, Mistake>, _) = plugged::with(process, run);
+    let (judged, failure): (Result<Vec<Judged>, ScenarioError>, _) = plugged::with(process, run);
     let mut judged = judged?;
     if let (Some(failure), Some(goal)) = (failure, judged.first_mut()) {
         goal.miss = Some(Miss::from(&failure));
@@ -147,7 +147,7 @@ fn of_property(
     answer: &StudentAnswer,
     first_seed: u64,
     mut process: AnswerProcess,
-) -> Result<Report, Mistake> {
+) -> Result<Report, ScenarioError> {
     let mut goals = Vec::new();
     for goal in &exercise.goals {
         let mut run = run_of(exercise, goal, answer);
@@ -155,7 +155,7 @@ fn of_property(
         let seeds = if goal.seeds == 0 { scenario.seed..scenario.seed + 1 } else { first_seed..first_seed + goal.seeds };
         let (mut miss, mut is_judged) = (None, false);
         for seed in seeds {
-            let outcome = Trial::of(&scenario).with_account().run(seed);
+            let outcome = Trial::of(&scenario).with_client_summary().run(seed);
             // Skip this seed, because its run does not show the behavior that the goal tests.
             if found(goal, &scenario, &outcome).is_some() {
                 continue;

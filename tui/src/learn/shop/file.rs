@@ -5,7 +5,7 @@
 //! these restrictions, a student could pass by removing all the orders.
 
 use toml::{Table, Value};
-use tribunal::scenario::{Mistake, Scenario};
+use tribunal::scenario::{ScenarioError, Scenario};
 use tribunal::trial::Trial;
 
 use super::{Orders, ShopPiece, joined};
@@ -23,14 +23,14 @@ const BAD_DAY: [&str; 2] =
 /// Builds the scenario for grading a shop exercise by combining the student's choices with the exercise's workload.
 ///
 /// Returns an error if the file is invalid or lacks a required topic or client.
-pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Result<String, Mistake> {
+pub(in crate::learn) fn read(exercise: &Exercise, file: &str, text: &str) -> Result<String, ScenarioError> {
     compose(&exercise.starter, file, text, true)
 }
 
 /// Runs the student's current shop with two crashes and returns the outcomes of the orders.
 ///
 /// Returns an error if the file is invalid.
-pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, Mistake> {
+pub fn today(exercises: &[Exercise], file: &str, text: &str) -> Result<Orders, ScenarioError> {
     let last = exercises.iter().rfind(|exercise| exercise.shop.is_some()).map_or("", |exercise| &exercise.starter);
     let mut scenario = Scenario::read(&compose(last, file, text, false)?, file)?;
     for fault in BAD_DAY {
@@ -56,7 +56,7 @@ pub fn grown(text: &str, piece: &ShopPiece) -> Option<String> {
 
 /// Merges the student's choices into `day`, which is the exercise's own scenario. If `is_whole` is set, every topic and client in
 /// `day` must also be in the student's file.
-fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, Mistake> {
+fn compose(day: &str, file: &str, text: &str, is_whole: bool) -> Result<String, ScenarioError> {
     // Run the scenario parser first, because its errors include a location.
     Scenario::read(text, file)?;
     let source = StudentText { file, text };
