@@ -1,8 +1,8 @@
-//! The canonical form of events: fixed little-endian binary of their fields. The trace hash is taken over it, and trace files
-//! hold it.
+//! The canonical encoding of events, a fixed little-endian binary format. Trace files store events in this encoding, and the trace
+//! hash is computed over the encoded bytes.
 //!
-//! Invariant: the form depends on values only. Every variant has a fixed numeric tag (never its position in an enum), lengths are
-//! u64, and decoding gives back the value that was encoded.
+//! Invariant: the encoding depends only on values. Every variant has a fixed numeric tag (never its position in an enum), lengths
+//! are encoded as `u64`, and decoding returns the value that was encoded.
 
 use std::sync::Arc;
 
@@ -18,23 +18,24 @@ use crate::ids::{
 use crate::protocol::{ConfigResource, Subscription};
 use crate::time::{Duration, Instant, Timestamp};
 
-/// A value with a canonical form.
+/// A value that has a canonical encoding.
 pub trait Field: Sized {
-    /// Appends the canonical form.
+    /// Appends the value's canonical encoding to `out`.
     fn put(&self, out: &mut Vec<u8>);
 
-    /// Reads it back. Errors: [`StorageError::Truncated`] when the bytes end early, [`StorageError::Corrupt`] for an unknown tag or a wrong value.
+    /// Decodes a value from the front of `input`. Returns [`StorageError::Truncated`] if the input ends early, and
+    /// [`StorageError::Corrupt`] for an unknown tag or an invalid value.
     fn take(input: &mut &[u8]) -> Result<Self, StorageError>;
 }
 
-/// Takes exactly `count` bytes off the front.
+/// Removes exactly `count` bytes from the front of `input` and returns them.
 pub fn take_bytes<'a>(input: &mut &'a [u8], count: usize) -> Result<&'a [u8], StorageError> {
     let (head, tail) = input.split_at_checked(count).ok_or(StorageError::Truncated("event"))?;
     *input = tail;
     Ok(head)
 }
 
-/// The error for a tag that no variant has.
+/// Returns the error for a tag that matches no variant.
 pub fn unknown(what: &'static str, tag: impl std::fmt::Display) -> StorageError {
     StorageError::Corrupt { what, why: format!("unknown tag {tag}") }
 }
@@ -47,7 +48,7 @@ macro_rules! integers {
             }
             fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
                 let bytes = take_bytes(input, size_of::<Self>())?;
-                Ok(Self::from_le_bytes(bytes.try_into().expect("as many bytes were taken as the integer has")))
+                Ok(Self::from_le_bytes(bytes.try_into().expect("the slice has the size of the integer")))
             }
         })*
     };
@@ -91,7 +92,7 @@ newtypes!(
     TopicId,
 );
 
-/// Gives a struct the canonical form of its fields, in the order written.
+/// Implements [`Field`] for a struct by encoding its fields in the listed order.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! record_fields {
@@ -116,7 +117,8 @@ macro_rules! record_fields {
     };
 }
 
-/// Gives a plain enum a fixed byte for each variant, and if written, a text: `tagged_enum!(Acks { 0 None "acks=0", … })`.
+/// Assigns a fixed tag byte, and optionally a display text, to each variant of a fieldless enum:
+/// `tagged_enum!(Acks { 0 None "acks=0", … })`.
 #[macro_export]
 #[doc(hidden)]
 macro_rules! tagged_enum {
@@ -124,7 +126,7 @@ macro_rules! tagged_enum {
         $crate::event::canonical::tagged_enum!($type { $($tag $variant),* });
 
         impl $type {
-            /// As the texts of events have it.
+            /// Returns the text that represents this variant in event descriptions.
             #[must_use]
             pub fn text(self) -> &'static str {
                 match self { $(Self::$variant => $text),* }
@@ -189,7 +191,8 @@ impl<T: Field> Field for Option<T> {
     }
 }
 
-/// An optional value and a flag that was added to it later. Without the flag the form is that of the value alone.
+/// Encodes an optional value together with a flag. If the flag is false, the encoding is identical to that of the optional value
+/// alone.
 pub fn put_flagged<T: Field>(value: &Option<T>, flag: bool, out: &mut Vec<u8>) {
     match value {
         None => out.push(if flag { 2 } else { 0 }),
@@ -200,7 +203,7 @@ pub fn put_flagged<T: Field>(value: &Option<T>, flag: bool, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads what [`put_flagged`] has written. Errors: as [`Field::take`].
+/// Decodes a value and a flag written by [`put_flagged`]. Returns the same errors as [`Field::take`].
 pub fn take_flagged<T: Field>(input: &mut &[u8]) -> Result<(Option<T>, bool), StorageError> {
     match u8::take(input)? {
         tag @ (0 | 2) => Ok((None, tag == 2)),
@@ -302,7 +305,7 @@ impl Field for ErrorCode {
     }
     fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         let bytes = take_bytes(input, 2)?;
-        let number = i16::from_le_bytes(bytes.try_into().expect("two bytes were taken"));
+        let number = i16::from_le_bytes(bytes.try_into().expect("the slice has two bytes"));
         Self::from_number(number).ok_or_else(|| unknown("error code", number))
     }
 }
@@ -395,7 +398,7 @@ impl Field for FileName {
     }
 }
 
-/// The place of a part in the tags of the names that have one.
+/// Returns the number that is added to a file name's base tag to identify the segment part.
 fn number_of(part: Part) -> u8 {
     match part {
         Part::Batches => 0,

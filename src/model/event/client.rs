@@ -1,4 +1,4 @@
-//! Facts of producers, consumers and admins: the history that the checks judge.
+//! Events emitted by producers, consumers and admin clients. These events form the client history that the checks evaluate.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use super::ApiKey;
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
 use super::group::{GroupId, MemberId};
-use super::text::{NamedDisplay, TextContext, counted, optional, records};
+use super::text::{NamedDisplay, TextContext, api_phrase, counted, optional, records};
 use super::transaction::TransactionalId;
 use super::{Event, EventText, Fact, Mark, Names, event_at};
 use crate::error::ErrorCode;
@@ -17,127 +17,131 @@ use crate::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProducerEpoch, ProducerI
 use crate::time::{Timestamp, Trail};
 
 facts! {
-    /// What producers, consumers and admins do.
+    /// Events emitted by producers, consumers and admin clients.
     "client" ClientFact |event, ctx| {
-        /// An application gave its producer a record, and the producer chose its partition.
+        /// An application passed a record to its producer, and the producer chose the record's partition.
         [500] SendInvoked { partition: TopicPartition, send: SendId, acks: Acks, record: Arc<SentRecord> }
             Sent "sends {key}{tombstone} to {partition} with {acks}"
             (key = quoted_key(record, *partition, ctx), tombstone = if record.value.is_none() { " (a tombstone)" } else { "" })
-        /// A producer's record was acknowledged. With acks=0 there is no answer, and the offset is unknown.
+        /// A producer's record was acknowledged. With `acks=0`, the broker sends no response, so the record's offset is unknown.
         [501] SendAcknowledged { partition: TopicPartition, send: SendId, acks: Acks, offset: Option<Offset>, by: Option<BrokerId>, digest: Digest }
             Received "{outcome}{by} ({acks})"
             (
                 outcome = acknowledgment_text(&sent_key(*send, *partition, event, ctx), *partition, *offset, ctx),
                 by = optional(*by, |by| format!(" from {by}")),
             )
-        /// A producer gave up a record without an answer: it may or may not be stored.
+        /// A producer stopped waiting for a record's acknowledgment. The record may or may not have been written.
         [502] SendUnknown { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
             Lost "cannot tell whether {key} was written to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
-        /// A record was refused with an error that is not retried: it is not stored.
+        /// A record was rejected with an error that the producer does not retry. The record was not written.
         [503] SendFailed { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
             Refused "fails to send {key} to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
-        /// A producer sends a batch again.
+        /// A producer retried a batch.
         [504] SendRetried { partition: TopicPartition, first: SendId, records: u32, code: ErrorCode }
             Sent "resends {records} to {partition} after {code}" (records = counted(*records, "record"))
-        /// A consumer's position was set: it fetches from `offset` next.
+        /// A consumer's position was set. The consumer's next fetch starts at `offset`.
         [505] PositionSet { partition: TopicPartition, offset: Offset, epoch: Option<LeaderEpoch>, why: PositionReason }
-            Change "reads {partition} from {offset}: {why}"
-        /// A poll returned the records of one partition to the application.
+            Change "starts reading {partition} at offset {offset} ({why})"
+        /// A poll returned records from one partition to the application.
         [506] PollReturned { poll: Arc<PollFacts> }
             Received "{poll}{skew}" (poll = poll_text(poll, ctx), skew = clock_skew(poll, event.trail, ctx))
             beat(!poll.records.is_empty())
-        /// A client received the cluster's metadata: brokers, topics and their leaders.
+        /// A client received cluster metadata, which lists the brokers, topics and partition leaders.
         [507] MetadataRefreshed { from: BrokerId, topics: u32 }
-            Received "receives the metadata of {topics} from {from}" (topics = counted(*topics, "topic"))
+            Received "receives metadata for {topics} from {from}" (topics = counted(*topics, "topic"))
             beat(false)
-        /// An admin's request was answered; no code means success.
+        /// An admin client received the response to a request. `code` is `None` if the request succeeded.
         [508] AdminAnswered { api: ApiKey, code: Option<ErrorCode> }
             = admin_answer(*api, *code)
             beat(code.is_some() || !has_rows(*api))
-        /// A producer refused a record: its topic's partitions were not known within `max.block.ms`.
+        /// A producer rejected a record because the topic's metadata was not available within `max.block.ms`.
         [509] SendRefused { send: SendId, code: ErrorCode }
             Refused "cannot queue a record: {code}"
-        /// A consumer found that records it had read were truncated by a new leader (KIP-320).
+        /// A consumer detected that a new leader had truncated records that the consumer had already read (KIP-320).
         [510] TruncationDetected { partition: TopicPartition, position: Offset, end: Offset }
-            Cut "has read {partition} to {position}, but the log was truncated to {end}"
-        /// A consumer cannot read on from its position and reports the error to its application.
+            Cut "detects that {partition} was truncated to offset {end}, below its position {position}"
+        /// A consumer could not read from its current position and reported the error to its application.
         [511] ReadFailed { partition: TopicPartition, offset: Offset, code: ErrorCode }
-            Refused "cannot read {partition} from {offset}: {code}"
-        /// A consumer subscribed to topics as a member of a group.
+            Refused "cannot read {partition} at offset {offset}: {code}"
+        /// A consumer subscribed to topics as a member of a consumer group.
         [512] Subscribed { group: GroupId, topics: Arc<Vec<String>> }
-            Sent "subscribes to {topics} in {group}"
-        /// A consumer joined its group, with this generation or member epoch.
+            Sent "subscribes to {topics} in group {group}"
+        /// A consumer joined its group. `epoch` is the generation or the member epoch.
         [513] GroupJoined { group: GroupId, member: MemberId, epoch: i32 }
-            Received "has joined {group} as {member} ({epoch})"
+            Received "joins group {group} as {member} in epoch {epoch}"
         /// A consumer left its group.
         [514] GroupLeft { group: GroupId, member: MemberId }
-            Sent "leaves {group}"
-        /// A consumer got the error that it is not a member of its group.
+            Sent "leaves group {group}"
+        /// A consumer received an error indicating that it is no longer a member of its group.
         [515] MembershipLost { group: GroupId, member: MemberId, code: ErrorCode }
-            Refused "is no longer a member of {group}: {code}"
-        /// A consumer was assigned these partitions, in addition to those it owns (the rebalance listener's `onPartitionsAssigned`).
+            Refused "is no longer a member of group {group}: {code}"
+        /// A consumer was assigned partitions in addition to the partitions that it already owns (the rebalance listener's
+        /// `onPartitionsAssigned`).
         [516] PartitionsAssigned { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "is assigned {partitions}"
-        /// A consumer gave up these partitions and processes none of their records from now on (`onPartitionsRevoked`).
+        /// A consumer's partitions were revoked, and the consumer stopped processing their records (`onPartitionsRevoked`).
         [517] PartitionsRevoked { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
-            Change "gives up {partitions}"
-        /// A consumer lost these partitions: another member may own them already (`onPartitionsLost`).
+            Change "revokes {partitions}"
+        /// A consumer lost partitions, which another group member may already own (`onPartitionsLost`).
         [518] PartitionsLost { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Lost "loses {partitions}"
-        /// A consumer did not poll within `max.poll.interval.ms` and leaves its group.
+        /// A consumer left its group because it did not poll within `max.poll.interval.ms`.
         [519] PollOverdue { group: GroupId }
-            Lost "has not polled for max.poll.interval.ms and leaves {group}"
-        /// An application finished processing a record; the effect is visible outside.
+            Lost "exceeds max.poll.interval.ms and leaves group {group}"
+        /// An application finished processing a record, and the side effects are externally visible.
         [520] RecordProcessed { partition: TopicPartition, offset: Offset, digest: Digest }
-            Change "has processed record {offset} of {partition}"
-        /// A consumer sent its group's offsets to be committed: for each partition the next record to read.
+            Change "finishes processing offset {offset} of {partition}"
+        /// A consumer sent an offset commit request. Each offset in the request identifies the next record to read from a
+        /// partition.
         [521] CommitInvoked { commit: Arc<CommitFacts> }
-            Sent "commits {commit}"
-        /// A commit was answered; no code means success.
+            Sent "sends a commit for {commit}"
+        /// A consumer received the response to an offset commit. `code` is `None` if the commit succeeded.
         [522] CommitAnswered { commit: Arc<CommitFacts>, code: Option<ErrorCode> }
             = commit_answer(&ctx.named(commit).to_string(), *code)
-        /// An application paused fetching from these partitions.
+        /// An application paused fetching from one or more partitions.
         [523] PartitionsPaused { partitions: Arc<Vec<TopicPartition>> }
             Change "pauses {partitions}"
-        /// An application resumed fetching from these partitions.
+        /// An application resumed fetching from one or more partitions.
         [524] PartitionsResumed { partitions: Arc<Vec<TopicPartition>> }
             Change "resumes {partitions}"
-        /// An application skips a record: the write that it made of it was not acknowledged and is not retried.
+        /// An application skipped an input record, because the corresponding output record was not acknowledged and will not be
+        /// retried.
         [525] RecordGivenUp { partition: TopicPartition, offset: Offset, digest: Digest }
-            Lost "skips record {offset} of {partition}"
-        /// A record that was queued for a deleted topic goes to the new topic of the same name.
+            Lost "skips offset {offset} of {partition}"
+        /// A producer moved a queued record from a deleted topic to the recreated topic with the same name.
         [526] SendMoved { from: TopicPartition, to: TopicPartition, send: SendId, digest: Digest }
-            Change "moves a queued record to the new {to}, because its topic was deleted and recreated"
-        /// One row of the answer to an admin's query.
+            Change "moves a queued record to {to} of the recreated topic"
+        /// An admin client received one row of a query result.
         [527] AdminInformed { api: ApiKey, row: Arc<String> }
-            Received "{request}: {row}" (request = admin_request(*api))
-        /// An idempotent producer got its id, or began a new epoch after a gap in its sequences.
+            Received "receives {result}: {row}" (result = api_phrase(*api, "result"))
+        /// An idempotent producer received its producer ID, or bumped its epoch after a gap in its sequence numbers.
         [528] ProducerIdSet { id: ProducerId, epoch: ProducerEpoch }
-            Change "is producer {id} in epoch {epoch}: brokers can recognise what it sends again"
+            Change "uses producer ID {id} and epoch {epoch}, so brokers can detect its retries"
             beat(false)
-        /// An application called its producer about a transaction, and waits until the call returns.
+        /// An application called a transactional method of its producer. The application blocks until the call returns.
         [529] TransactionCalled { id: TransactionalId, call: TransactionCall }
-            Sent "calls {call} ({id})"
-        /// A call about a transaction returned; no code means success.
+            Sent "calls {call} for {id}"
+        /// A transactional method of a producer returned. `code` is `None` if the call succeeded.
         [530] TransactionReturned { id: TransactionalId, call: TransactionCall, code: Option<ErrorCode> }
             = transaction_return(id, *call, *code)
-        /// A producer refused a call that its state does not allow (Kafka's `IllegalStateException`).
+        /// A producer rejected a call that is not allowed in the producer's current state (Kafka's `IllegalStateException`).
         [531] TransactionCallRefused { id: TransactionalId, call: TransactionCall, state: ProducerState }
-            Refused "cannot call {call}: the producer {state} ({id})"
-        /// A result that an application sends in a transaction, and the record that it made it from.
+            Refused "cannot call {call} for {id}: the producer {state}"
+        /// An application sent an output record in a transaction. The event identifies the input record from which the output was
+        /// derived.
         [532] ResultSent { group: GroupId, source: TopicPartition, offset: Offset, send: SendId }
             Sent "sends the result for offset {offset} of {source}"
             beat(false)
-        /// A program that lives in the world logged a line.
+        /// A service running inside the simulation logged a line.
         [533] ServiceLogged { line: Arc<String> }
             Change "logs: {line}"
     }
 }
 
-/// The maximum number of events that [`sent_key`] searches, so that one line never costs a walk through the whole run.
+/// The maximum number of events that [`sent_key`] searches, so that formatting one line never scans the whole run.
 const SEARCHED_MAX: u32 = 4_096;
 
-/// Identifies a record that has no offset yet by its key.
+/// Returns the quoted key of a record, which identifies the record until it has an offset.
 fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'_>) -> String {
     record.key.as_ref().map_or_else(|| "a record".to_owned(), |key| format!("\"{}\"", ctx.key(partition, Some(key))))
 }
@@ -167,13 +171,14 @@ fn acknowledgment_text(key: &str, partition: TopicPartition, offset: Option<Offs
 fn poll_text(poll: &PollFacts, ctx: TextContext<'_>) -> String {
     let partition = ctx.names.partition(poll.partition);
     let (Some(first), Some(last)) = (poll.records.first(), poll.records.last()) else {
-        return format!("polls {partition} at {}: no records", poll.position);
+        return format!("polls {partition} at offset {} and receives no records", poll.position);
     };
     let keys = ctx.keys(poll.partition, poll.records.iter().map(|record| record.key.as_ref()));
-    format!("reads {partition} {} ({keys})", records(first.offset, last.offset))
+    format!("reads {} of {partition} ({keys})", records(first.offset, last.offset))
 }
 
-/// How far a record's timestamp is from the world's time, from one minute on: the clock of its producer or broker is wrong.
+/// Describes how far a record's timestamp is from the simulated time, if the difference is at least one minute. Such a difference
+/// means that the producer's or the broker's clock is wrong.
 fn clock_skew(poll: &PollFacts, trail: Trail, ctx: TextContext<'_>) -> String {
     let Some(cause) = trail.cause.some().and_then(|step| event_at(ctx.events, step)) else { return String::new() };
     let now = Timestamp::RUN_START.0.saturating_add_unsigned(cause.at.0 / 1_000);
@@ -183,21 +188,17 @@ fn clock_skew(poll: &PollFacts, trail: Trail, ctx: TextContext<'_>) -> String {
     let minutes = skew.unsigned_abs().saturating_add(30_000) / 60_000;
     let hours = if minutes >= 60 { format!(" {}h", minutes / 60) } else { String::new() };
     let rest = if minutes % 60 > 0 { format!(" {}min", minutes % 60) } else { String::new() };
-    format!(", stamped{hours}{rest} {}", if skew > 0 { "ahead" } else { "behind" })
-}
-
-fn admin_request(api: ApiKey) -> &'static str {
-    if api == ApiKey::Metadata { "describe topics" } else { api.text() }
+    format!(", timestamped{hours}{rest} {}", if skew > 0 { "in the future" } else { "in the past" })
 }
 
 fn admin_answer(api: ApiKey, code: Option<ErrorCode>) -> EventText {
     match code {
-        None => EventText::new(Mark::Received, format!("{}: done", admin_request(api))),
-        Some(code) => EventText::new(Mark::Refused, format!("{}: {}", admin_request(api), code.name())),
+        None => EventText::new(Mark::Received, format!("completes {}", api_phrase(api, "request"))),
+        Some(code) => EventText::new(Mark::Refused, format!("receives {} for {}", code.name(), api_phrase(api, "request"))),
     }
 }
 
-/// Whether a successful answer to this request was preceded by at least one row ([`ClientFact::AdminInformed`]).
+/// Returns whether a successful response to this API is preceded by at least one [`ClientFact::AdminInformed`] event.
 fn has_rows(api: ApiKey) -> bool {
     matches!(
         api,
@@ -213,25 +214,25 @@ fn has_rows(api: ApiKey) -> bool {
 
 fn commit_answer(commit: &str, code: Option<ErrorCode>) -> EventText {
     match code {
-        None => EventText::new(Mark::Received, format!("committed: {commit}")),
-        Some(code) => EventText::new(Mark::Refused, format!("commit of {commit} failed: {}", code.name())),
+        None => EventText::new(Mark::Received, format!("has committed {commit}")),
+        Some(code) => EventText::new(Mark::Refused, format!("fails to commit {commit}: {}", code.name())),
     }
 }
 
 fn transaction_return(id: &TransactionalId, call: TransactionCall, code: Option<ErrorCode>) -> EventText {
     match code {
-        None => EventText::new(Mark::Received, format!("{} is done ({id})", call.text())),
-        Some(code) => EventText::new(Mark::Refused, format!("{} fails: {} ({id})", call.text(), code.name())),
+        None => EventText::new(Mark::Received, format!("completes {} for {id}", call.text())),
+        Some(code) => EventText::new(Mark::Refused, format!("fails to complete {} for {id}: {}", call.text(), code.name())),
     }
 }
 
-/// A call of a transactional producer, with Kafka's name.
+/// A method of a transactional producer, named as in Kafka's Java client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TransactionCall {
-    /// Gets an identity, fences earlier instances with the same `transactional.id`, and ends their transaction.
+    /// Obtains a producer ID and epoch, fences earlier instances with the same `transactional.id`, and ends their transaction.
     Init,
     Begin,
-    /// A record outside of a transaction is refused.
+    /// Sends a record. The producer rejects a record that is sent outside a transaction.
     Send,
     /// Adds consumed offsets to the transaction.
     SendOffsets,
@@ -258,9 +259,9 @@ pub enum ProducerState {
     InTransaction,
     Committing,
     Aborting,
-    /// Something failed: the application has to abort the transaction, and can go on then.
+    /// An operation failed. The application must abort the transaction before it can continue.
     AbortableError,
-    /// The producer cannot be used any more, for example because a newer instance has its `transactional.id`.
+    /// The producer can no longer be used, for example because a newer instance has the same `transactional.id`.
     FatalError,
 }
 
@@ -271,60 +272,60 @@ tagged_enum!(ProducerState {
     3 InTransaction "is in a transaction",
     4 Committing "is committing",
     5 Aborting "is aborting",
-    6 AbortableError "has to abort its transaction after an error",
-    7 FatalError "cannot be used any more",
+    6 AbortableError "must abort its transaction after an error",
+    7 FatalError "has had a fatal error",
 });
 
-/// When a send counts as acknowledged.
+/// The producer's `acks` setting, which determines when a record counts as acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Acks {
-    /// As soon as it is sent.
+    /// A record counts as acknowledged as soon as the producer has sent it.
     None,
-    /// When the leader has appended it.
+    /// A record is acknowledged when the leader has appended it.
     Leader,
-    /// When every member of the ISR has it, and at least `min.insync.replicas` of them.
+    /// A record is acknowledged when every ISR member has it and the ISR has at least `min.insync.replicas` members.
     All,
 }
 
 tagged_enum!(Acks { 0 None "acks=0", 1 Leader "acks=1", 2 All "acks=all" });
 
-/// A record as the application gave it.
+/// A record as the application passed it to the producer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentRecord {
     pub key: Option<Bytes>,
-    /// `None` is a tombstone.
+    /// The record's value, or `None` for a tombstone.
     pub value: Option<Bytes>,
-    /// Its CreateTime.
+    /// The record's `CreateTime` timestamp.
     pub timestamp: Timestamp,
-    /// Of key and value.
+    /// A digest of the key and the value.
     pub digest: Digest,
 }
 
 record_fields!(SentRecord { key, value, timestamp, digest });
 
-/// What one poll returned for one partition.
+/// The result of one poll for one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PollFacts {
     pub partition: TopicPartition,
-    /// In the order returned.
+    /// The records, in the order in which the poll returned them.
     pub records: Vec<ReadRecord>,
     /// The next offset to fetch.
     pub position: Offset,
-    /// As the leader's last answer had it.
+    /// The high watermark in the leader's most recent response.
     pub high_watermark: Offset,
 }
 
 record_fields!(PollFacts { partition, records, position, high_watermark });
 
-/// A commit as a consumer sent it.
+/// An offset commit as the consumer sent it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommitFacts {
     pub group: GroupId,
-    /// Empty for a consumer that is not a member.
+    /// The member ID, which is empty if the consumer is not a group member.
     pub member: MemberId,
-    /// The generation or member epoch; -1 for a consumer that is not a member.
+    /// The generation or member epoch, or -1 if the consumer is not a group member.
     pub epoch: i32,
-    /// The next offset to read of each partition.
+    /// The next offset to read from each partition.
     pub offsets: Vec<(TopicPartition, Offset)>,
 }
 
@@ -332,7 +333,7 @@ record_fields!(CommitFacts { group, member, epoch, offsets });
 
 impl NamedDisplay for CommitFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        let offsets = self.offsets.iter().map(|(partition, offset)| format!("{} at {offset}", names.partition(*partition)));
+        let offsets = self.offsets.iter().map(|(partition, offset)| format!("offset {offset} of {}", names.partition(*partition)));
         f.write_str(&offsets.collect::<Vec<_>>().join(", "))
     }
 }
@@ -341,34 +342,34 @@ impl NamedDisplay for CommitFacts {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadRecord {
     pub offset: Offset,
-    /// The epoch of the leader that wrote it.
+    /// The epoch of the leader that wrote the record.
     pub leader_epoch: LeaderEpoch,
     pub timestamp: Timestamp,
     pub key: Option<Bytes>,
-    /// Of key and value.
+    /// A digest of the key and the value.
     pub digest: Digest,
 }
 
 record_fields!(ReadRecord { offset, leader_epoch, timestamp, key, digest });
 
-/// Why a consumer's position was set.
+/// The reason why a consumer's position was set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PositionReason {
-    /// `seekToBeginning`.
+    /// The application called `seekToBeginning`.
     Beginning,
-    /// `seekToEnd`.
+    /// The application called `seekToEnd`.
     End,
-    /// `seek` to this offset.
+    /// The application called `seek` with an explicit offset.
     Seek,
-    /// A seek to the first record not older than a timestamp.
+    /// The application requested a seek to the first record at or after a timestamp.
     Timestamp,
-    /// The old position is out of the log's range: `auto.offset.reset` decided.
+    /// The previous position was out of range, so the consumer applied `auto.offset.reset`.
     Reset,
-    /// The log was truncated below the old position (KIP-320).
+    /// The log was truncated below the previous position (KIP-320).
     Truncation,
-    /// The group's committed offset.
+    /// The consumer resumed from the group's committed offset.
     Committed,
-    /// The group has no committed offset: `auto.offset.reset` decided.
+    /// The group has no committed offset, so the consumer applied `auto.offset.reset`.
     NoCommit,
 }
 
@@ -377,8 +378,8 @@ tagged_enum!(PositionReason {
     1 End "seek to the end",
     2 Seek "seek",
     3 Timestamp "seek to a timestamp",
-    4 Reset "old position out of range, so auto.offset.reset",
-    5 Truncation "log truncated below the old position",
+    4 Reset "auto.offset.reset: position out of range",
+    5 Truncation "the log was truncated",
     6 Committed "committed offset",
-    7 NoCommit "no committed offset, so auto.offset.reset",
+    7 NoCommit "auto.offset.reset: no committed offset",
 });

@@ -1,4 +1,5 @@
-//! Facts of the controller. They are emitted when the record behind them is committed, not when it is written.
+//! Controller events. The controller emits an event when the corresponding metadata record is committed, not when the record is
+//! written.
 
 use std::sync::Arc;
 
@@ -14,114 +15,122 @@ use crate::ids::{
 use crate::security::{Acl, ScramMechanism};
 
 facts! {
-    /// What the controller decides.
+    /// Decisions made by the controller.
     "controller" ControllerFact |event, ctx| {
-        /// A broker registered. It is fenced until it has caught up with the metadata.
+        /// A broker registered with the controller. The broker stays fenced until it has caught up with the metadata log.
         [400] BrokerRegistered { broker: BrokerId, incarnation: Incarnation, epoch: BrokerEpoch, rack: Option<Arc<String>> }
-            Change "registers {broker}{rack} (incarnation {incarnation}) under broker epoch {epoch}, fenced"
-            (rack = optional(rack.as_ref(), |rack| format!(" in rack {rack}")))
+            Change "registers {broker}{rack} as fenced (incarnation {incarnation}, broker epoch {epoch})"
+            (rack = optional(rack.as_ref(), |rack| format!(" in rack {rack}")), incarnation = incarnation.0)
             beat(false)
-        /// A broker's registration was refused.
+        /// The controller rejected a broker's registration.
         [401] RegistrationRefused { broker: BrokerId, incarnation: Incarnation, code: ErrorCode }
-            Refused "refuses to register {broker}: {code}"
-        /// A broker was fenced: it leads no partition and leaves every ISR.
+            Refused "rejects the registration of {broker}: {code}"
+        /// The controller fenced a broker. A fenced broker leads no partitions and is removed from every ISR.
         [402] BrokerFenced { broker: BrokerId, epoch: BrokerEpoch }
             Fault "fences {broker}"
-        /// A broker was unfenced: it may lead partitions and join their ISRs.
+        /// The controller unfenced a broker, which can now lead partitions and join their ISRs.
         [403] BrokerUnfenced { broker: BrokerId, epoch: BrokerEpoch }
             Back "unfences {broker}"
-        /// A topic was created.
+        /// The controller created a topic.
         [404] TopicCreated { topic: Arc<TopicFacts> }
-            Change "creates topic {name}: {partitions}, {replicas} each"
+            Change "creates topic {name} with {partitions} and replication factor {replicas}"
             (
                 name = topic.name.as_str(),
                 partitions = counted(topic.partitions, "partition"),
-                replicas = counted(u32::from(topic.replication_factor), "replica"),
+                replicas = topic.replication_factor,
             )
-        /// The committed metadata of a partition is now this.
+        /// A change to a partition's metadata was committed. `now` holds the new metadata.
         [405] PartitionChanged { partition: TopicPartition, now: Arc<PartitionFacts> }
-            Change "{partition}: {leader} {epoch}, ISR {isr}"
+            Change "updates {partition}: {leader}, epoch {epoch}, ISR {isr}"
             (
-                leader = now.leader.map_or_else(|| "no leader,".to_owned(), |leader| format!("leader {leader}")),
-                epoch = now.epoch,
+                leader = now.leader.map_or_else(|| "no leader".to_owned(), |leader| format!("leader {leader}")),
+                epoch = now.epoch.0,
                 isr = if now.isr.is_empty() { "empty".to_owned() } else { now.isr.to_string() },
             )
             beat(false)
-        /// A partition has another leader, or none; `clean` when the new leader was in the ISR or ELR.
+        /// A partition's leader changed, or the partition became leaderless. `clean` is true if the new leader was in the ISR or
+        /// the ELR.
         [406] LeaderElected { partition: TopicPartition, from: Option<BrokerId>, leader: Option<BrokerId>, epoch: LeaderEpoch, clean: bool }
             = election_text(&ctx.names.partition(*partition), *from, *leader, *epoch, *clean)
-        /// A leader's proposal for an ISR was refused.
+        /// The controller rejected an ISR change that a partition leader proposed.
         [407] AlterPartitionRefused { partition: TopicPartition, leader: BrokerId, code: ErrorCode }
-            Refused "refuses {leader}'s ISR for {partition}: {code}"
-        /// An admin's request was refused.
+            Refused "rejects {leader}'s ISR change for {partition}: {code}"
+        /// The controller rejected an admin request.
         [408] AdminRefused { code: ErrorCode }
-            Refused "refuses the admin's request: {code}"
-        /// A broker started a controlled shutdown: it loses the partitions that it leads, and gets no others.
+            Refused "rejects an admin request: {code}"
+        /// A broker began a controlled shutdown. The controller moves leadership away from the broker and does not elect it for
+        /// other partitions.
         [409] BrokerShuttingDown { broker: BrokerId, epoch: BrokerEpoch }
             Change "starts the controlled shutdown of {broker}"
-        /// A broker registered after an unclean shutdown: it leaves every ISR and ELR until it has caught up (KIP-966).
+        /// A broker registered after an unclean shutdown. The controller removes the broker from every ISR and ELR until it has
+        /// caught up (KIP-966).
         [410] UncleanShutdownFound { broker: BrokerId, epoch: BrokerEpoch }
-            Fault "{broker} registered after an unclean shutdown and leaves every ISR"
-        /// A topic was deleted; the brokers delete its replicas.
+            Fault "removes {broker} from every ISR after an unclean shutdown"
+        /// The controller deleted a topic. The brokers then delete the topic's replicas.
         [411] TopicDeleted { topic: TopicId }
             Cut "deletes topic {topic}"
-        /// A topic got more partitions; `partitions` is the new total.
+        /// The controller added partitions to a topic. `partitions` is the new total.
         [412] PartitionsAdded { topic: TopicId, partitions: u32 }
-            Change "extends topic {topic} to {partitions}" (partitions = counted(*partitions, "partition"))
-        /// A configuration was changed while the cluster runs.
+            Change "expands topic {topic} to {partitions}" (partitions = counted(*partitions, "partition"))
+        /// A configuration setting was changed while the cluster was running.
         [413] ConfigChanged { change: Arc<ConfigFacts> }
-            Change "sets {key} of {resource} to {value}"
+            Change "sets {key} to {value} for {resource}"
             (
                 key = change.key.as_str(),
                 resource = change.resource.as_str(),
                 value = change.value.as_deref().unwrap_or("its default"),
             )
-        /// A feature has this finalized level from here on.
+        /// The finalized level of a feature changed.
         [414] FeatureChanged { feature: Arc<String>, level: u16 }
             Change "sets feature {feature} to level {level}"
-            // A cluster begins by setting them all. A later change is a beat by the answer to its admin.
+            // A new cluster sets every feature level. For a later change, the response to the admin client is the key event.
             beat(false)
-        /// A broker got a block of producer ids to assign.
+        /// The controller allocated a block of producer IDs to a broker.
         [415] ProducerIdsAllocated { broker: BrokerId, first: ProducerId, count: u32 }
-            Change "allocates {count} producer ids from {first} on to {broker}"
+            Change "allocates {count} producer IDs to {broker}, starting at {first}"
             beat(false)
-        /// A reassignment of a partition's replicas started.
+        /// The controller started to reassign a partition's replicas.
         [416] ReassignmentStarted { partition: TopicPartition, adding: BrokerSet, removing: BrokerSet }
-            Change "reassigns {partition}: adds {adding}, removes {removing}"
+            Change "starts reassigning {partition} (adding {adding}; removing {removing})"
             (adding = ctx.names.brokers(*adding), removing = ctx.names.brokers(*removing))
-        /// A partition has its new replicas only.
+        /// A reassignment completed, and the partition now has only its target replicas.
         [417] ReassignmentCompleted { partition: TopicPartition }
             Back "completes the reassignment of {partition}"
-        /// A reassignment was cancelled: the partition keeps the replicas that it had before.
+        /// A reassignment was canceled, and the partition keeps its original replicas.
         [418] ReassignmentCancelled { partition: TopicPartition }
             Refused "cancels the reassignment of {partition}"
-        /// This controller became the active one: it has applied all that was committed before its epoch.
+        /// A controller became the active controller after applying every record that was committed before its epoch.
         [419] ControllerActivated { epoch: LeaderEpoch }
             Elected "becomes the active controller in {epoch}"
-        /// This controller is no longer the active one and has dropped its uncommitted changes.
+        /// A controller stopped being the active controller and discarded its uncommitted changes.
         [420] ControllerDeactivated { epoch: LeaderEpoch }
             Fault "is no longer the active controller ({epoch})"
-        /// An ACL was created or deleted. A broker acts on it when it has applied the metadata below `end`.
+        /// An ACL was created or deleted. The change takes effect on a broker once the broker has applied the metadata log up to
+        /// offset `end`.
         [421] AclChanged { acl: Arc<Acl>, is_created: bool, end: Offset }
             Change "{verb} the ACL \"{acl}\"" (verb = if *is_created { "creates" } else { "deletes" })
-        /// A password of a user was set or deleted. Connections that exist stay as they are.
+        /// A user's password was set or deleted. Existing connections are not affected.
         [422] PasswordChanged { user: Arc<String>, mechanism: ScramMechanism, is_set: bool, is_replaced: bool }
-            Change "{verb} the password of {user} for {mechanism}"
+            Change "{verb} the {mechanism} password of {user}"
             (verb = if !*is_set { "deletes" } else if *is_replaced { "changes" } else { "sets" }, user = shown(user))
             beat(*is_replaced)
     }
 }
 
 fn election_text(partition: &str, from: Option<BrokerId>, leader: Option<BrokerId>, epoch: LeaderEpoch, clean: bool) -> EventText {
+    let epoch = epoch.0;
     let Some(leader) = leader else {
-        return EventText::new(Mark::Fault, format!("{partition} has no leader in {epoch}: no member of the ISR is alive"));
+        return EventText::new(
+            Mark::Fault,
+            format!("leaves {partition} without a leader in epoch {epoch}: no ISR member is alive"),
+        );
     };
-    let after = optional(from, |from| format!(" after {from}"));
-    let unclean = if clean { "" } else { ", unclean: it was not in the ISR" };
-    EventText::new(Mark::Elected, format!("elects {leader} for {partition} in {epoch}{after}{unclean}"))
+    let after = optional(from, |from| format!(", replacing {from}"));
+    let unclean = if clean { "" } else { " (unclean election)" };
+    EventText::new(Mark::Elected, format!("elects {leader} as leader of {partition} in epoch {epoch}{after}{unclean}"))
 }
 
-/// A topic as created.
+/// The properties of a topic at the time of its creation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicFacts {
     pub id: TopicId,
@@ -129,7 +138,7 @@ pub struct TopicFacts {
     pub partitions: u32,
     /// The number of replicas of each partition.
     pub replication_factor: u16,
-    /// The topic's own configuration, as Kafka's keys and values.
+    /// The topic-level configuration overrides, as Kafka keys and values.
     pub config: Vec<(String, String)>,
 }
 
@@ -143,32 +152,33 @@ pub struct PartitionFacts {
     pub epoch: LeaderEpoch,
     pub partition_epoch: PartitionEpoch,
     pub isr: BrokerSet,
-    /// All replicas, the preferred leader first.
+    /// All replicas, starting with the preferred leader.
     pub replicas: Vec<BrokerId>,
-    /// The eligible leader replicas: not in sync, but with every committed record, so that they may lead (KIP-966).
+    /// The eligible leader replicas (ELR, KIP-966). These replicas are out of sync but have every committed record, so the
+    /// controller can safely elect them.
     pub elr: BrokerSet,
-    /// The last members of an ISR that is empty now: an election may fall back on them (KIP-966).
+    /// The last known members of an ISR that is now empty. An election can fall back to these replicas (KIP-966).
     pub last_known_elr: BrokerSet,
-    /// The replicas that a reassignment adds.
+    /// The replicas that the current reassignment is adding.
     pub adding: BrokerSet,
-    /// The replicas that a reassignment will remove.
+    /// The replicas that the current reassignment will remove.
     pub removing: BrokerSet,
 }
 
 impl PartitionFacts {
-    /// The replicas, without their order.
+    /// Returns the replicas as an unordered set.
     #[must_use]
     pub fn replica_set(&self) -> BrokerSet {
         self.replicas.iter().copied().collect()
     }
 
-    /// The preferred leader: the first replica.
+    /// Returns the preferred leader, which is the first replica.
     #[must_use]
     pub fn preferred(&self) -> Option<BrokerId> {
         self.replicas.first().copied()
     }
 
-    /// Whether a reassignment is in progress.
+    /// Returns whether a reassignment is in progress.
     #[must_use]
     pub fn is_moving(&self) -> bool {
         !self.adding.is_empty() || !self.removing.is_empty()
@@ -178,7 +188,8 @@ impl PartitionFacts {
 record_fields!(PartitionFacts { leader, epoch, partition_epoch, isr, replicas, elr, last_known_elr, adding, removing });
 
 impl PartitionFacts {
-    /// A new partition: the first replica leads, all are in sync, none is being reassigned.
+    /// Creates the metadata for a new partition. The first replica is the leader, all replicas are in sync, and no reassignment is
+    /// in progress.
     #[must_use]
     pub fn new(replicas: Vec<BrokerId>) -> Self {
         Self {
@@ -195,14 +206,14 @@ impl PartitionFacts {
     }
 }
 
-/// One change of a configuration.
+/// A change to one configuration setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigFacts {
-    /// A topic's name, a broker such as `b1`, or `cluster`.
+    /// The resource being configured: a topic name, a broker such as `b1`, or `cluster`.
     pub resource: String,
-    /// Kafka's name of the setting.
+    /// The Kafka configuration key.
     pub key: String,
-    /// `None` goes back to the default.
+    /// The new value, or `None` to restore the default.
     pub value: Option<String>,
 }
 

@@ -1,27 +1,31 @@
-//! The macro that declares a subject's facts. One entry is all that a new fact needs:
+//! The macro that declares the events of one category. A new event needs only one entry:
 //!
 //! ```text
-//! /// What happened: the sentence of the glossary.
+//! /// A sentence that describes the event in the glossary.
 //! [302] HighWatermarkAdvanced { partition: TopicPartition, old: Offset, new: Offset, epoch: LeaderEpoch }
-//!     Change "advances high watermark {partition} {old} → {new}"
+//!     Change "advances the high watermark of {partition} from {old} to {new}"
 //! ```
 //!
-//! * `[302]` is the fact's fixed number in traces. It is never given to another fact.
-//! * `Change "…"` is its [`Mark`](super::Mark) and text. Fields are written as [`NamedDisplay`](super::text::NamedDisplay) has them.
-//! * `("name" = value, …)` after the text gives it more to name than the fields, or replaces how a field is written.
-//! * `= function(…)` in place of mark and text names a function that returns the [`EventText`](super::EventText).
-//! * `beat(condition)` at the end: whether the event is a beat (see [`Event::is_beat`](super::Event::is_beat)). Default: it is.
+//! * `[302]` is the event's fixed tag in traces. A tag is never reused for another event.
+//! * `Change "…"` specifies the event's [`Mark`](super::Mark) and text. The text is printed after the process name, so it starts
+//!   with a verb in the present tense. Fields are formatted with [`NamedDisplay`](super::text::NamedDisplay).
+//! * `(name = value, …)` after the text defines additional format arguments or overrides how a field is formatted.
+//! * `= function(…)` can replace the mark and the text. The function must return an [`EventText`](super::EventText).
+//! * `beat(condition)` at the end determines whether the event is a key event (see [`Event::is_beat`](super::Event::is_beat)). By
+//!   default, every event is a key event.
 //!
-//! These expressions see the fields as references, and the two names that stand between `|…|` at the head of the list: the event and
-//! its [`TextContext`](super::text::TextContext); `beat` sees the event only.
+//! The expressions in an entry can access the event's fields by reference. They can also use the two names declared in `|…|` at the
+//! top of the list, which refer to the event and its [`TextContext`](super::text::TextContext). The `beat` condition cannot use the
+//! context.
 
-/// Declares an enum of facts with fixed tags, a canonical form, texts and a glossary.
+/// Declares an enum of events with fixed tags, a canonical encoding, display texts and glossary entries.
 macro_rules! facts {
     (@text $ctx:ident [$($field:ident)*] = $function:ident ($($given:tt)*)) => { $function($($given)*) };
     (@text $ctx:ident [$($field:ident)*] $mark:ident $text:literal $(($($arg:ident = $value:expr),+ $(,)?))?) => {{
-        // The values see the plain fields; the text sees the fields under the run's names, and the values before all.
+        // The argument expressions see the raw fields. The format string sees the fields wrapped with the run's names, and an
+        // argument shadows a field with the same name.
         $(let given = ($($value,)+);)?
-        $(#[allow(unused_variables, reason = "a text names what matters")] let $field = $ctx.named($field);)*
+        $(#[allow(unused_variables, reason = "an event's text does not have to use every field")] let $field = $ctx.named($field);)*
         $(let ($($arg,)+) = given;)?
         $crate::event::EventText::new($crate::event::Mark::$mark, format!($text))
     }};
@@ -40,11 +44,11 @@ macro_rules! facts {
     ) => {
         $(#[doc = $subject_doc])+
         #[derive(Clone, Debug, PartialEq)]
-        #[allow(missing_docs, reason = "the fields are named by the words of the fact's sentence")]
+        #[allow(missing_docs, reason = "the event's doc comment describes its fields")]
         pub enum $type { $($(#[doc = $doc])+ $name { $($field: $field_type),* }),* }
 
         impl $type {
-            /// The fact's name.
+            /// Returns the event's name.
             #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$name { .. } => stringify!($name)),* }
@@ -63,7 +67,7 @@ macro_rules! facts {
                 }
             }
 
-            #[allow(unused_variables, reason = "most facts are beats, whatever their fields are")]
+            #[allow(unused_variables, reason = "most events are key events regardless of their fields")]
             pub(super) fn is_beat(&self, $event: &$crate::event::Event) -> bool {
                 match self { $(Self::$name { $($field),* } => $crate::event::facts::facts!(@beat $($beat)?)),* }
             }

@@ -1,4 +1,4 @@
-//! Facts of faults. They name a fault by its place in the run's list ([`super::RunFacts::faults`]).
+//! Fault injection events. Each event identifies a fault by its index in the run's fault list ([`super::RunFacts::faults`]).
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -11,37 +11,37 @@ use crate::error::StorageError;
 use crate::ids::ProcessId;
 
 facts! {
-    /// What is done to the world on purpose.
+    /// Faults that are deliberately injected into the simulation.
     "fault" FaultFact |event, ctx| {
-        /// A fault began. `target` is the process it was resolved to, if it has one.
+        /// A fault fired. `target` is the process that the fault's target resolved to, if any.
         [600] FaultStruck { fault: FaultIndex, target: Option<ProcessId> }
             Fault "fault: {fault}{target}" (target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
         /// A fault ended.
         [601] FaultHealed { fault: FaultIndex, target: Option<ProcessId> }
             Back "end of fault: {fault}{target}"
             (fault = ctx.names.fault_in_short(*fault), target = optional(*target, |target| format!(" [{}]", ctx.names.process(target))))
-        /// A random fault did not destroy its target's disk, which held the last in-sync copy of a partition.
+        /// A random fault left its target's disk intact because the disk held the last in-sync replica of a partition.
         [602] FaultSpared { fault: FaultIndex, target: ProcessId }
-            Back "{fault} spares the disk of {target}: last in-sync copy"
+            Back "the disk of {target} is kept because it holds the last in-sync replica ({fault})"
         /// The target of a random fault matched no process.
         [603] FaultMissed { fault: FaultIndex }
-            Change "{fault} matched no process"
-        /// All messages from one process to the other are lost from now on.
+            Change "fault matches no process: {fault}"
+        /// A one-way network link failed. All messages from `from` to `to` are lost until the link is restored.
         [604] LinkCut { fault: FaultIndex, from: ProcessId, to: ProcessId }
-            Fault "the link from {from} to {to} is cut"
+            Fault "the link from {from} to {to} fails"
             beat(false)
-        /// This cut ended. The link works again unless another cut of it lasts.
+        /// A link failure ended. The link works again unless another fault still affects it.
         [605] LinkHealed { fault: FaultIndex, from: ProcessId, to: ProcessId }
-            Back "the link from {from} to {to} works again"
+            Back "the link from {from} to {to} is restored"
             beat(false)
-        /// A random fault was drawn; `text` is the fault as a scenario would write it.
+        /// The simulator generated a random fault. `text` describes the fault in scenario notation.
         [606] FaultDrawn { fault: FaultIndex, text: Arc<String> }
             Fault "random fault: {text}"
     }
 }
 
-/// A fault's place in the run's list. The scenario's own faults count from 0 in file order, the random ones from
-/// [`FaultIndex::FIRST_RANDOM`], so that another fault in the file does not renumber the random ones.
+/// A fault's index in the run's fault list. The scenario's faults are numbered from 0 in file order. Random faults are numbered
+/// from [`FaultIndex::FIRST_RANDOM`], so that adding a fault to the file does not renumber them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FaultIndex(pub u16);
 

@@ -1,4 +1,4 @@
-//! Facts of the group coordinators: members, assignments and committed offsets.
+//! Group coordinator events, which cover membership, assignments and committed offsets.
 
 use std::sync::Arc;
 
@@ -8,77 +8,83 @@ use super::text::{TextContext, counted, optional};
 use crate::error::ErrorCode;
 use crate::ids::{LeaderEpoch, Offset, PartitionIndex, Step, TopicPartition};
 
-/// A group's id (`group.id`).
+/// A consumer group's ID (`group.id`).
 pub type GroupId = Arc<String>;
-/// A member's id within its group: given by the coordinator (classic) or chosen by the member (KIP-848).
+/// A member's ID within its group. The coordinator assigns the ID in the classic protocol, and the member chooses the ID in the
+/// consumer protocol (KIP-848).
 pub type MemberId = Arc<String>;
-/// A static member's own name (`group.instance.id`, KIP-345).
+/// The instance ID of a static member (`group.instance.id`, KIP-345).
 pub type InstanceId = Arc<String>;
 
 facts! {
-    /// Groups, their members and their offsets, as their coordinator decides.
+    /// The group coordinator's decisions about consumer groups, their members and their offsets.
     "group" GroupFact |event, ctx| {
-        /// A broker became the leader of a partition of `__consumer_offsets` and starts to load its groups.
+        /// A broker became the leader of a `__consumer_offsets` partition and started loading the groups stored in that partition.
         [800] CoordinatorLoading { partition: TopicPartition, epoch: LeaderEpoch }
-            Change "loads the groups of {partition} ({epoch})"
-        /// A broker loaded all groups of this partition and coordinates them from now on.
+            Change "starts loading groups from {partition} in {epoch}"
+        /// A broker finished loading the groups in a `__consumer_offsets` partition and became their coordinator.
         [801] CoordinatorLoaded { partition: TopicPartition, epoch: LeaderEpoch, groups: u32, offsets: u32 }
-            Change "coordinates the groups of {partition}: {groups}, {offsets}"
+            Change "becomes the group coordinator for {partition} ({groups}, {offsets})"
             (groups = counted(*groups, "group"), offsets = counted(*offsets, "offset"))
-        /// A broker no longer leads this partition and has unloaded its groups.
+        /// A broker lost the leadership of a `__consumer_offsets` partition and unloaded the groups stored in that partition.
         [802] CoordinatorUnloaded { partition: TopicPartition }
-            Change "no longer coordinates the groups of {partition}"
-        /// A group changed its state. In the classic protocol the epoch is the generation.
+            Change "is no longer the group coordinator for {partition}"
+        /// A consumer group changed state. In the classic protocol, `epoch` is the generation.
         [803] GroupStateChanged { group: GroupId, kind: GroupKind, state: GroupState, epoch: i32 }
             Change "moves group {group} to {state} ({number} {epoch})"
             (number = if *kind == GroupKind::Classic { "generation" } else { "epoch" })
-        /// A member joined its group.
+        /// A member joined a consumer group.
         [804] MemberJoined { group: GroupId, member: Arc<MemberFacts> }
-            Received "{member} joins {group}{instance}"
-            (member = Arc::clone(&member.member), instance = optional(member.instance.as_ref(), |instance| format!(" as {instance}")))
-        /// A member was removed from its group.
+            Received "adds {member} to group {group}{instance}"
+            (
+                member = Arc::clone(&member.member),
+                instance = optional(member.instance.as_ref(), |instance| format!(" as static member {instance}")),
+            )
+        /// The coordinator removed a member from a consumer group.
         [805] MemberLeft { group: GroupId, member: MemberId, why: LeaveReason }
-            Lost "removes {member} from {group}: {why}"
-        /// A group has a new assignment: the group leader's (classic) or the coordinator's target assignment (KIP-848).
+            Lost "removes {member} from group {group}: {why}"
+        /// A consumer group received a new assignment. The group leader computes the assignment in the classic protocol, and the
+        /// coordinator computes a target assignment in the consumer protocol (KIP-848).
         [806] AssignmentDecided { group: GroupId, assignment: Arc<AssignmentFacts> }
-            Change "assignment of {group} for {epoch} ({assignor}): {shares}"
+            Change "sets the {assignor} assignment of group {group} for epoch {epoch}: {shares}"
             (epoch = assignment.epoch, assignor = assignment.assignor.as_str(), shares = shares_text(assignment, ctx))
-        /// A member reached an epoch of its group and may own these partitions (KIP-848).
+        /// A group member advanced to a new epoch, in which it may own the partitions in `owned` (KIP-848).
         [807] MemberReconciled { group: GroupId, member: MemberId, epoch: i32, owned: Arc<Vec<TopicPartition>> }
-            Change "{member} of {group} is in epoch {epoch} with {owned}"
-        /// A group's offset was committed. `decided` is the step at which the coordinator accepted it; none if an earlier
-        /// coordinator accepted it as part of a transaction.
+            Change "moves {member} of group {group} to epoch {epoch} with {owned}"
+        /// A consumer group's offset was committed. `decided` is the step at which the coordinator accepted the offset. The step is
+        /// unset if a previous coordinator accepted the offset as part of a transaction.
         [808] OffsetCommitted { group: GroupId, partition: TopicPartition, offset: Offset, member: MemberId, epoch: i32, decided: Step }
-            Change "{group} commits {offset} of {partition}"
-        /// A commit was refused.
+            Change "commits offset {offset} of {partition} for group {group}"
+        /// The coordinator rejected an offset commit.
         [809] CommitRefused { group: GroupId, member: MemberId, epoch: i32, code: ErrorCode }
-            Refused "commit of {member} ({epoch}) for {group}: {code}"
-            (member = if member.is_empty() { "a consumer without membership" } else { member.as_str() })
-        /// A group's committed offset expired (KIP-211).
+            Refused "rejects a commit from {member} (epoch {epoch}) for group {group}: {code}"
+            (member = if member.is_empty() { "a non-member" } else { member.as_str() })
+        /// A consumer group's committed offset expired (KIP-211).
         [810] OffsetExpired { group: GroupId, partition: TopicPartition, offset: Offset }
-            Cut "expires the offset {offset} of {group} in {partition}"
-        /// A group's committed offset was deleted by an admin, or with its topic.
+            Cut "expires committed offset {offset} of {partition} for group {group}"
+        /// A consumer group's committed offset was deleted, either by an admin client or because the topic was deleted.
         [811] OffsetDeleted { group: GroupId, partition: TopicPartition }
-            Cut "deletes the offset of {group} in {partition}"
-        /// A group was deleted.
+            Cut "deletes the committed offset of {partition} for group {group}"
+        /// A consumer group was deleted.
         [812] GroupDeleted { group: GroupId }
-            Cut "deletes {group}"
-        /// A member was fenced: another process has its static name, or its epoch is not the current one.
+            Cut "deletes group {group}"
+        /// The coordinator fenced a group member, either because another process uses the same `group.instance.id` or because the
+        /// member's epoch is not current.
         [813] MemberFenced { group: GroupId, member: MemberId, code: ErrorCode }
-            Refused "fences {member} of {group}: {code}"
-        /// A group was converted to the other protocol (KIP-848).
+            Refused "fences {member} of group {group}: {code}"
+        /// A group was converted between the classic protocol and the consumer protocol (KIP-848).
         [814] GroupProtocolChanged { group: GroupId, to: GroupKind }
-            Change "{group} changes to the {to} protocol"
-        /// A coordinator loaded this group, with its members and their partitions. It replaces what an earlier coordinator decided
-        /// and did not write, or wrote and lost.
+            Change "converts group {group} to the {to} protocol"
+        /// A coordinator loaded a consumer group, including its members and their partitions. The loaded state overrides any
+        /// decisions of a previous coordinator that were never written or were lost after being written.
         [815] GroupLoaded { group: GroupId, kind: GroupKind, state: GroupState, members: Arc<AssignmentFacts> }
-            Change "loads {group} in epoch {epoch}: {members}"
+            Change "loads group {group} in epoch {epoch} with {members}"
             (members = members_text(members), epoch = members.epoch)
     }
 }
 
 fn shares_text(assignment: &AssignmentFacts, ctx: TextContext<'_>) -> String {
-    let shares = assignment.members.iter().map(|(member, owned)| format!("{member}: {}", ctx.named(owned)));
+    let shares = assignment.members.iter().map(|(member, owned)| format!("{member} gets {}", ctx.named(owned)));
     let shares = shares.collect::<Vec<_>>().join("; ");
     if shares.is_empty() { "no members".to_owned() } else { shares }
 }
@@ -89,7 +95,7 @@ fn members_text(assignment: &AssignmentFacts) -> String {
 }
 
 impl GroupFact {
-    /// The group it is about. `None` for a partition of `__consumer_offsets`.
+    /// Returns the group that the event concerns, or `None` if the event concerns a whole `__consumer_offsets` partition.
     #[must_use]
     pub fn group(&self) -> Option<&GroupId> {
         match self {
@@ -111,43 +117,45 @@ impl GroupFact {
     }
 }
 
-/// The partition of `__consumer_offsets` that holds a group, of so many. Source: Kafka's `partitionFor`.
+/// Returns the `__consumer_offsets` partition that stores a group, given the topic's partition count. Source: Kafka's
+/// `partitionFor`.
 #[must_use]
 pub fn offsets_partition(group: &str, partitions: u32) -> PartitionIndex {
-    // Java's String.hashCode, over UTF-16.
+    // This is Java's `String.hashCode`, which operates on UTF-16 code units.
     let hash = group.encode_utf16().fold(0_i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    // Kafka's `Utils.abs`: the one number without a positive counterpart is 0.
+    // Like Kafka's `Utils.abs`, map `i32::MIN` to 0, because its absolute value does not fit in an `i32`.
     let positive = hash.checked_abs().map_or(0, i32::unsigned_abs);
     PartitionIndex(positive % partitions.max(1))
 }
 
-/// The protocol of a group's members.
+/// The rebalance protocol that a group's members use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupKind {
-    /// JoinGroup and SyncGroup: one member computes the assignment.
+    /// The classic protocol, in which members send JoinGroup and SyncGroup requests and one member computes the assignment.
     Classic,
-    /// ConsumerGroupHeartbeat: the coordinator computes it (KIP-848).
+    /// The consumer protocol (KIP-848), in which members send ConsumerGroupHeartbeat requests and the coordinator computes the
+    /// assignment.
     Consumer,
 }
 
 tagged_enum!(GroupKind { 0 Classic "classic", 1 Consumer "consumer" });
 
-/// A group's state, with Kafka's names.
+/// The state of a consumer group, named as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupState {
-    /// It has no members; it may have committed offsets.
+    /// The group has no members but may have committed offsets.
     Empty,
-    /// It waits for its members to join again (classic).
+    /// The group is waiting for its members to rejoin (classic protocol).
     PreparingRebalance,
-    /// It waits for its leader's assignment (classic).
+    /// The group is waiting for the group leader's assignment (classic protocol).
     CompletingRebalance,
-    /// It needs a new target assignment (KIP-848).
+    /// The group needs a new target assignment (KIP-848).
     Assigning,
     /// Some members have not reached the target assignment yet (KIP-848).
     Reconciling,
     /// Every member has its assignment.
     Stable,
-    /// It was deleted, or moved to another coordinator.
+    /// The group was deleted or has moved to another coordinator.
     Dead,
 }
 
@@ -161,38 +169,38 @@ tagged_enum!(GroupState {
     6 Dead "Dead",
 });
 
-/// Why a member was removed from its group.
+/// The reason why a member was removed from its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LeaveReason {
-    /// It sent LeaveGroup, or a last heartbeat.
+    /// The member sent a LeaveGroup request or a final heartbeat.
     Left,
-    /// It sent no heartbeat within its session timeout.
+    /// The member sent no heartbeat within its session timeout.
     SessionExpired,
-    /// It did not join again, sync or revoke within its rebalance timeout.
+    /// The member did not rejoin, sync or revoke its partitions within its rebalance timeout.
     RebalanceTimedOut,
-    /// A new process joined with its static name.
+    /// A new process joined with the member's `group.instance.id`.
     Replaced,
-    /// An admin removed it.
+    /// An admin client removed the member.
     Removed,
 }
 
 tagged_enum!(LeaveReason {
-    0 Left "it left",
-    1 SessionExpired "no heartbeat within its session timeout",
+    0 Left "the member left",
+    1 SessionExpired "session timeout",
     2 RebalanceTimedOut "rebalance timeout",
-    3 Replaced "another process has its static name",
-    4 Removed "an admin removed it",
+    3 Replaced "replaced by a new instance",
+    4 Removed "removed by an admin",
 });
 
-/// A member, as it joined.
+/// The properties of a group member at the time it joined.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberFacts {
     pub member: MemberId,
-    /// Of a static member.
+    /// The instance ID, if the member is static.
     pub instance: Option<InstanceId>,
     /// The client's name (`client.id`).
     pub client: Arc<String>,
-    /// The topics it subscribed to.
+    /// The topics that the member subscribed to.
     pub topics: Vec<String>,
 }
 
@@ -201,11 +209,11 @@ record_fields!(MemberFacts { member, instance, client, topics });
 /// An assignment of partitions to members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AssignmentFacts {
-    /// The generation or group epoch it is for.
+    /// The generation or group epoch that the assignment belongs to.
     pub epoch: i32,
     /// The assignor's name.
     pub assignor: String,
-    /// Each member with its partitions in order, the members in the order of their ids.
+    /// The members, sorted by member ID, each with its sorted partitions.
     pub members: Vec<(MemberId, Vec<TopicPartition>)>,
 }
 

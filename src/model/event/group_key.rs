@@ -1,36 +1,35 @@
 //! The keys of records in `__consumer_offsets`.
 //!
-//! Invariant: [`GroupKey::decode`] returns what [`GroupKey::encode`] was given, refuses everything else with a [`StorageError`], and never
-//! panics.
+//! Invariant: [`GroupKey::decode`] is the inverse of [`GroupKey::encode`]. Decoding returns a [`StorageError`] for any other input
+//! and never panics.
 //!
-//! Kafka differs: the bytes are our own short form, after Kafka's number of the kind of key.
+//! Kafka differs: a key starts with Kafka's record type number, but the remaining bytes use our own compact encoding.
 //!
-//! Called by: the group coordinator's records, which add the values; [`super::keys`], which prints them. Source: Kafka's
-//! `GroupCoordinatorRecordHelpers`, KIP-848.
+//! Source: Kafka's `GroupCoordinatorRecordHelpers`, KIP-848.
 
 use super::canonical::{Field, record_fields, unknown};
 use super::{GroupId, MemberId};
 use crate::error::StorageError;
 use crate::protocol::NamedPartition;
 
-/// The topic of group coordinators' records.
+/// The internal topic in which group coordinators store their records.
 pub const OFFSETS_TOPIC: &str = "__consumer_offsets";
 
-/// Whether a topic is internal to Kafka: its records cannot be deleted, and subscriptions by pattern do not match it. Source:
-/// Kafka's `Topic.isInternal`.
+/// Returns whether a topic is internal to Kafka. Clients cannot delete records from an internal topic, and pattern subscriptions do
+/// not match internal topics. Source: Kafka's `Topic.isInternal`.
 #[must_use]
 pub fn is_internal(topic: &str) -> bool {
     topic == OFFSETS_TOPIC || topic == super::TRANSACTIONS_TOPIC || topic == "__share_group_state"
 }
 
-/// The key of a record of a group coordinator.
+/// The key of a group coordinator record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupKey {
-    /// A group's committed offset of a partition (`OffsetCommit`).
+    /// A group's committed offset for a partition (`OffsetCommit`).
     Offset(GroupId, NamedPartition),
     /// A classic group (`GroupMetadata`).
     Classic(GroupId),
-    /// A group of the consumer protocol (`ConsumerGroupMetadata`).
+    /// A group that uses the consumer protocol (`ConsumerGroupMetadata`).
     Group(GroupId),
     /// A member's subscription (`ConsumerGroupMemberMetadata`).
     Member(GroupId, MemberId),
@@ -61,7 +60,7 @@ impl GroupKey {
         key
     }
 
-    /// Errors: [`StorageError::Truncated`], [`StorageError::Corrupt`].
+    /// Decodes a key. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are not a valid key.
     pub fn decode(mut key: &[u8]) -> Result<Self, StorageError> {
         let kind = u16::take(&mut key)?;
         let group = GroupId::take(&mut key)?;
@@ -82,7 +81,7 @@ impl GroupKey {
         }
     }
 
-    /// Kafka's number of the kind.
+    /// Returns Kafka's record type number for this key.
     fn kind(&self) -> u16 {
         match self {
             Self::Offset(..) => 1,

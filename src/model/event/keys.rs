@@ -1,20 +1,20 @@
-//! Record keys as text. The keys of `__consumer_offsets` are decoded:
+//! Formats record keys as text. Keys in `__consumer_offsets` are decoded as follows:
 //!
 //! ```text
-//!  packers orders-0        the offset that the group packers has committed of orders-0
-//!  packers                 the group itself
-//!  packers c1-1.1          its member c1-1.1; with `plan` its target assignment, with `has` its current one
+//!  packers orders-0        the committed offset of the group `packers` for orders-0
+//!  packers                 the group's metadata
+//!  packers c1-1.1          the member c1-1.1; the suffixes `target` and `current` denote the member's assignments
 //! ```
 //!
-//! Invariant: every key is printed by this module, so that a line, a story, the screen and a dump name a record alike.
-//!
-//! Called by: the texts of events and stories, the screen's lanes, the command `dump`.
+//! Invariant: this module formats every key, so that event lines, explanations, the terminal UI and `dump` all display a key in the
+//! same way.
 
 use super::canonical::{Field, unknown};
 use super::{GroupKey, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, TransactionalId};
 use crate::error::StorageError;
 
-/// The key of a record in `__transaction_state`: version 0, and the id (Kafka's `TransactionLogKey`).
+/// Encodes the key of a `__transaction_state` record, which consists of version 0 followed by the transactional ID (Kafka's
+/// `TransactionLogKey`).
 #[must_use]
 pub fn transaction_key(id: &TransactionalId) -> Vec<u8> {
     let mut key = Vec::new();
@@ -23,26 +23,27 @@ pub fn transaction_key(id: &TransactionalId) -> Vec<u8> {
     key
 }
 
-/// The transactional id in a key. Errors: [`StorageError::Truncated`], [`StorageError::Corrupt`].
+/// Decodes the transactional ID from a key. Returns [`StorageError::Truncated`] or [`StorageError::Corrupt`] if the bytes are not a
+/// valid key.
 pub fn transactional_id_of(mut key: &[u8]) -> Result<TransactionalId, StorageError> {
     let version = u16::take(&mut key)?;
     let id = TransactionalId::take(&mut key)?;
     if version == 0 && key.is_empty() { Ok(id) } else { Err(unknown("transaction record", version)) }
 }
 
-/// How the keys of a partition are encoded.
+/// The encoding of a partition's record keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Keys {
-    /// By the application.
+    /// The application defines the encoding.
     Users,
-    /// As [`GroupKey`].
+    /// Each key is an encoded [`GroupKey`].
     Groups,
-    /// As [`transaction_key`].
+    /// Each key is encoded by [`transaction_key`].
     Transactions,
 }
 
 impl Keys {
-    /// For the partition of this name, such as `orders-0`.
+    /// Returns the key encoding for a partition name such as `orders-0`.
     #[must_use]
     pub fn of(partition: &str) -> Self {
         let topic = partition.rsplit_once('-').map_or(partition, |(topic, _)| topic);
@@ -53,7 +54,7 @@ impl Keys {
         }
     }
 
-    /// The most columns of a key on the screen.
+    /// Returns the maximum width of a key in the terminal UI, in columns.
     #[must_use]
     pub fn longest(self) -> usize {
         match self {
@@ -62,7 +63,7 @@ impl Keys {
         }
     }
 
-    /// A key as text of at most `most` characters.
+    /// Formats a key as text of at most `most` characters.
     #[must_use]
     pub fn words(self, key: &[u8], most: usize) -> String {
         if self == Self::Transactions
@@ -76,19 +77,19 @@ impl Keys {
         let (words, more) = match &read {
             GroupKey::Offset(_, at) => (format!("{group} {at}"), ""),
             GroupKey::Classic(_) | GroupKey::Group(_) => (group.to_string(), ""),
-            GroupKey::TargetEpoch(_) => (format!("{group} plan"), ""),
+            GroupKey::TargetEpoch(_) => (format!("{group} target"), ""),
             GroupKey::Member(_, member) => (format!("{group} {member}"), ""),
-            GroupKey::Target(_, member) => (format!("{group} {member}"), " plan"),
-            GroupKey::Current(_, member) => (format!("{group} {member}"), " has"),
+            GroupKey::Target(_, member) => (format!("{group} {member}"), " target"),
+            GroupKey::Current(_, member) => (format!("{group} {member}"), " current"),
         };
-        // The kind of a member's record is added only where there is room for it.
+        // Append the record type of a member's record only if the result still fits.
         let full = format!("{words}{more}");
         readable(if full.chars().count() <= most { full.as_bytes() } else { words.as_bytes() }, most)
     }
 }
 
-/// Bytes as text that is safe to print: control characters, and those that change the direction of writing, are escaped as in
-/// Rust (`\u{1b}`), and bytes that are no UTF-8 are `\xff`.
+/// Converts bytes to text that is safe to print. Control characters and bidirectional formatting characters are escaped as in Rust
+/// (`\u{1b}`), and invalid UTF-8 bytes are written in the form `\xff`.
 #[must_use]
 pub fn escaped(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len());
@@ -103,17 +104,18 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-/// Whether a terminal prints a character and does nothing else with it.
+/// Returns whether a terminal displays the character without any side effects.
 #[must_use]
 pub fn is_plain(letter: char) -> bool {
     let turns_text_round = matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     !letter.is_control() && !turns_text_round
 }
 
-/// Bytes as text if they are UTF-8 without a zero byte, else as hexadecimal digits; cut to `most` characters.
+/// Formats bytes as text if they are valid UTF-8 without a zero byte, and as hexadecimal digits otherwise. The result is truncated
+/// to `most` characters.
 #[must_use]
 pub fn readable(bytes: &[u8], most: usize) -> String {
-    // Binary numbers have zero bytes, texts do not.
+    // Binary-encoded numbers usually contain zero bytes, whereas text does not.
     let is_text = !bytes.is_empty() && !bytes.contains(&0) && std::str::from_utf8(bytes).is_ok();
     let text = if is_text { escaped(bytes) } else { bytes.iter().map(|byte| format!("{byte:02x}")).collect() };
     if text.chars().count() <= most {

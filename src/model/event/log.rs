@@ -1,4 +1,4 @@
-//! Facts of a replica's log.
+//! Events that concern a replica's log.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -8,149 +8,161 @@ use bytes::Bytes;
 use super::Names;
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
-use super::text::{NamedDisplay, TextContext, counted, records};
+use super::text::{NamedDisplay, TextContext, counted, records, records_below};
 use crate::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 use crate::time::Timestamp;
 
 facts! {
-    /// What a replica's log does.
+    /// Operations on a replica's log.
     "log" LogFact |event, ctx| {
         /// A leader appended a batch to its log.
         [200] RecordsAppended { partition: TopicPartition, batch: Arc<BatchFacts> }
-            Change "appends {partition} {batch}" (batch = batch_text(batch, *partition, ctx))
+            Change "appends {offsets} to {partition} {details}"
+            (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
             beat(is_data(partition))
         /// A follower appended a fetched batch to its log.
         [201] RecordsReplicated { partition: TopicPartition, from: BrokerId, batch: Arc<BatchFacts> }
-            Change "replicates {partition} {batch} from {from}" (batch = batch_text(batch, *partition, ctx))
+            Change "replicates {offsets} of {partition} from {from} {details}"
+            (offsets = records(batch.base, batch.last), details = batch_text(batch, *partition, ctx))
             beat(is_data(partition))
-        /// A replica truncated its log: the offsets from `to` (included) to `from` (excluded) were removed.
+        /// A replica truncated its log, removing the offsets from `to` (inclusive) to `from` (exclusive).
         [202] LogTruncated { partition: TopicPartition, from: Offset, to: Offset, why: TruncationReason }
-            Cut "truncates {partition} {from} → {to}: {why}"
-        /// All offsets below `to` are on this replica's disk and survive a power failure.
+            Cut "truncates {partition} to offset {to} (LEO was {from}) {why}"
+        /// A replica flushed its log. All offsets below `to` are on disk and will survive a power failure.
         [203] LogFlushed { partition: TopicPartition, to: Offset }
-            Change "flushes {partition}: all below {to} is on disk"
+            Change "flushes {partition} to disk below offset {to}"
             beat(false)
-        /// The log start offset moved.
+        /// A replica's log start offset advanced.
         [204] LogStartAdvanced { partition: TopicPartition, old: Offset, new: Offset }
-            Change "moves log start {partition} {old} → {new}"
+            Change "advances the log start offset of {partition} from {old} to {new}"
             beat(is_data(partition))
-        /// A new segment begins at `base`.
+        /// A replica rolled a new log segment, which starts at offset `base`.
         [205] SegmentRolled { partition: TopicPartition, base: Offset }
-            Change "begins a new segment of {partition} at {base}"
+            Change "rolls a new segment of {partition} at offset {base}"
             beat(false)
         /// A restarted replica loaded its log from disk.
         [206] LogRecovered { recovery: Arc<RecoveryFacts> }
             Back "recovers {recovery}"
             beat(is_data(&recovery.partition))
-        /// The replica's leader epoch cache has this epoch's start offset.
+        /// A replica recorded an epoch's start offset in its leader epoch cache.
         [207] EpochStarted { partition: TopicPartition, epoch: LeaderEpoch, start: Offset }
-            Change "epoch {epoch} of {partition} begins at {start}"
+            Change "records that {epoch} of {partition} starts at offset {start}"
             beat(false)
         /// A broker wrote its high watermark checkpoint.
         [208] HighWatermarksCheckpointed { partitions: u32 }
             Change "checkpoints {marks}" (marks = counted(*partitions, "high watermark"))
             beat(false)
-        /// A change of the log's files failed half-way: nothing is appended to it until the broker restarts (KAFKA-10778).
+        /// A broker fenced a log because a change to the log's files failed partway through. The log accepts no appends until the
+        /// broker restarts (KAFKA-10778).
         [209] LogFenced { partition: TopicPartition, end: Offset, why: Arc<String> }
-            Fault "fences its log of {partition} at {end}: {why}" (why = ctx.names.message(why))
-        /// A replica's files are damaged beyond recovery: they are left as they are, and the replica is offline.
+            Fault "fences its log of {partition} at offset {end}: {why}" (why = ctx.names.message(why))
+        /// A replica's log files are damaged beyond recovery. The broker leaves the files untouched and takes the replica offline.
         [210] LogRefused { partition: TopicPartition, why: Arc<String> }
             Fault "cannot load its log of {partition}: {why}" (why = ctx.names.message(why))
-        /// A log directory failed: the replicas in it are offline.
+        /// A log directory failed, and the replicas in that directory went offline.
         [211] LogDirectoryFailed { directory: u8, why: Arc<String> }
-            Fault "its log directory {directory} failed: {why}" (why = ctx.names.message(why))
-        /// A broker wrote its recovery point checkpoint: up to where its logs are on disk.
+            Fault "takes log directory {directory} offline: {why}" (why = ctx.names.message(why))
+        /// A broker wrote its recovery point checkpoint, which records how far each log has been flushed to disk.
         [212] RecoveryPointsCheckpointed { partitions: u32 }
             Change "checkpoints {points}" (points = counted(*partitions, "recovery point"))
             beat(false)
         /// A broker wrote its log start offset checkpoint.
         [213] LogStartsCheckpointed { partitions: u32 }
-            Change "checkpoints {starts}" (starts = counted(*partitions, "log start"))
+            Change "checkpoints {starts}" (starts = counted(*partitions, "log start offset"))
             beat(false)
-        /// The indexes of the segment at `base` were rebuilt from its batches.
+        /// A replica rebuilt the indexes of the segment at offset `base` from the segment's batches.
         [214] IndexesRebuilt { partition: TopicPartition, base: Offset }
-            Back "rebuilds the indexes of {partition} at {base}"
+            Back "rebuilds the indexes of the {partition} segment at offset {base}"
             beat(false)
-        /// A replica's log was deleted: its topic was deleted, or the partition was reassigned.
+        /// A replica's log was deleted because the topic was deleted or the partition was reassigned.
         [215] LogDeleted { partition: TopicPartition }
             Cut "deletes its log of {partition}"
-        /// A replica looked up an offset both in a segment's index and by a scan of the segment, for a check to compare.
+        /// A replica looked up an offset both through a segment's index and by scanning the segment, so that a check can compare
+        /// the results.
         [216] IndexProbed { probe: Arc<IndexProbe> }
             Change "looks up offset {offset} of {partition} by index and by scan"
             (offset = probe.offset, partition = ctx.names.partition(probe.partition))
             beat(false)
-        /// A replica created an empty log: its disk had none.
+        /// A replica created an empty log because its disk had no log for the partition.
         [217] LogCreated { partition: TopicPartition }
-            Change "creates an empty log of {partition}"
+            Change "creates an empty log for {partition}"
             beat(false)
-        /// Retention deleted a segment.
+        /// A replica deleted a segment to enforce the retention policy.
         [218] SegmentDeleted { segment: Arc<RetentionFacts> }
-            Cut "deletes {partition} {base} to {end}: {why}"
-            (partition = ctx.names.partition(segment.partition), base = segment.base, end = segment.end, why = segment.why.text())
-        /// The cleaner starts to compact a log; the offsets from `first_dirty` to `end` (excluded) are not compacted yet.
+            Cut "deletes a segment of {partition} ({offsets}): {why}"
+            (
+                partition = ctx.names.partition(segment.partition),
+                offsets = records_below(segment.base, segment.end),
+                why = segment.why.text(),
+            )
+        /// The log cleaner started compacting a log. The offsets from `first_dirty` (inclusive) to `end` (exclusive) have not been
+        /// compacted yet.
         [219] CleaningStarted { partition: TopicPartition, first_dirty: Offset, end: Offset }
-            Change "cleans {partition}: dirty from {first_dirty} to {end}"
+            Change "starts compacting {partition} (dirty range: {dirty})" (dirty = records_below(*first_dirty, *end))
             beat(false)
-        /// The cleaner replaced adjacent segments by one without the records that newer ones supersede.
+        /// The log cleaner replaced adjacent segments with a single segment that omits superseded records.
         [220] SegmentCleaned { cleaned: Arc<CleanedFacts> }
-            Cut "cleaned {cleaned}"
-        /// The cleaner has compacted a log below `end`.
+            Cut "compacts {cleaned}"
+        /// The log cleaner finished compacting a log below offset `end`.
         [221] CleaningFinished { partition: TopicPartition, end: Offset, bytes_before: u64, bytes_after: u64 }
-            Change "{partition} is clean below {end}: {bytes_before} → {bytes_after} bytes"
-        /// The cleaner failed on a log and does not clean it again until the broker restarts.
+            Change "finishes compacting {partition} below offset {end}, from {bytes_before} to {bytes_after} bytes"
+        /// The log cleaner failed to compact a log and will skip that log until the broker restarts.
         [222] CleaningFailed { partition: TopicPartition, why: Arc<String> }
-            Refused "cannot clean {partition}: {why}" (why = ctx.names.message(why))
-        /// A broker wrote its cleaner offset checkpoint: up to where its logs are compacted.
+            Refused "cannot compact {partition}: {why}" (why = ctx.names.message(why))
+        /// A broker wrote its cleaner offset checkpoint, which records how far each log has been compacted.
         [223] CleanerCheckpointed { partitions: u32 }
             Change "checkpoints {offsets}" (offsets = counted(*partitions, "cleaner offset"))
             beat(false)
-        /// A restarted broker found an unfinished swap of cleaned segments, and completed or reverted it.
+        /// A restarted broker found an interrupted swap of cleaned segments and either completed or reverted the swap.
         [224] SwapRecovered { partition: TopicPartition, base: Offset, was_completed: bool }
-            Change "{how} the swap of cleaned segments of {partition} at {base}"
+            Change "{how} an interrupted segment swap at offset {base} of {partition}"
             (how = if *was_completed { "completes" } else { "reverts" })
-        /// A leader received a batch of an idempotent producer again, and answered with the place that it has in the log.
+        /// A leader received a duplicate batch from an idempotent producer and responded with the offsets of the original batch.
         [225] BatchRecognised { partition: TopicPartition, base: Offset, last: Offset, producer: ProducerId }
-            Refused "recognises a repeated batch: {partition} has it as {stored}" (stored = records(*base, *last))
-        /// A replica forgot idempotent producers that have written nothing for `producer.id.expiration.ms`.
+            Refused "detects a duplicate of the batch at {stored} of {partition}" (stored = records(*base, *last))
+        /// A replica expired the state of idempotent producers that had written nothing for `producer.id.expiration.ms`.
         [226] ProducersForgotten { partition: TopicPartition, producers: u32 }
-            Change "forgets {count} of {partition} after a long silence" (count = counted(*producers, "producer"))
+            Change "expires the state of {count} in {partition}" (count = counted(*producers, "idle producer"))
             beat(false)
-        /// A leader appended the first record of a transaction: readers with `read_committed` wait there until it ends.
+        /// A leader appended the first record of a transaction. Consumers that use `read_committed` cannot read past that offset
+        /// until the transaction ends.
         [227] TransactionBegan { partition: TopicPartition, producer: ProducerId, epoch: ProducerEpoch, first: Offset }
-            Change "begins a transaction of producer {producer} (epoch {epoch}) in {partition} at {first}"
-        /// A leader appended the marker that ends a transaction. `first` is the transaction's first record in this partition.
+            Change "opens a transaction for producer {producer} (epoch {epoch}) at offset {first} of {partition}"
+        /// A leader appended the marker that ends a transaction. `first` is the offset of the transaction's first record in the
+        /// partition.
         [228] TransactionEnded { partition: TopicPartition, producer: ProducerId, epoch: ProducerEpoch, first: Option<Offset>, marker: Offset, is_committed: bool }
-            Change "{how} the transaction of producer {producer} in {partition}: the marker is at {marker}"
-            (how = if *is_committed { "commits" } else { "aborts" })
+            Change "appends {how} marker for producer {producer} at offset {marker} of {partition}"
+            (how = if *is_committed { "a commit" } else { "an abort" })
     }
 }
 
-/// The metadata log grows with every change of the cluster, which has an event of its own.
+/// Returns whether the partition holds data rather than cluster metadata. Changes to the metadata log are not key events, because
+/// every cluster change has a separate event.
 fn is_data(partition: &TopicPartition) -> bool {
     *partition != TopicPartition::METADATA
 }
 
 fn batch_text(batch: &BatchFacts, partition: TopicPartition, ctx: TextContext<'_>) -> String {
     let keys = ctx.keys(partition, batch.records.iter().map(|record| record.key.as_ref()));
-    format!("{} {} ({keys})", records(batch.base, batch.last), batch.leader_epoch)
+    format!("in epoch {} ({keys})", batch.leader_epoch.0)
 }
 
-/// A record batch, as checks and views need it.
+/// The properties of a record batch that checks and views need.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchFacts {
-    /// Offset of its first record (included).
+    /// The offset of the first record in the batch.
     pub base: Offset,
-    /// Offset of its last record (included).
+    /// The offset of the last record in the batch.
     pub last: Offset,
-    /// Epoch of the leader that wrote it.
+    /// The epoch of the leader that wrote the batch.
     pub leader_epoch: LeaderEpoch,
-    /// CRC32C over its body.
+    /// The CRC32C checksum of the batch body.
     pub crc: u32,
-    /// Its bytes on disk.
+    /// The size of the batch on disk, in bytes.
     pub size: u32,
-    /// Of an idempotent producer.
+    /// The producer fields, if an idempotent producer wrote the batch.
     pub producer: Option<ProducerFacts>,
-    /// In offset order.
+    /// The records, in offset order.
     pub records: Vec<RecordFacts>,
 }
 
@@ -161,28 +173,28 @@ record_fields!(BatchFacts { base, last, leader_epoch, crc, size, producer, recor
 pub struct ProducerFacts {
     pub id: ProducerId,
     pub epoch: ProducerEpoch,
-    /// The sequence of the batch's first record.
+    /// The sequence number of the first record in the batch.
     pub base_sequence: Sequence,
 }
 
 record_fields!(ProducerFacts { id, epoch, base_sequence });
 
-/// One record of a batch.
+/// One record in a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordFacts {
     pub offset: Offset,
-    /// As the log has it: CreateTime or LogAppendTime.
+    /// The timestamp stored in the log, which is either `CreateTime` or `LogAppendTime`.
     pub timestamp: Timestamp,
     pub key: Option<Bytes>,
-    /// It has no value: compaction removes its key.
+    /// Whether the record is a tombstone. A tombstone has no value and causes compaction to remove its key.
     pub is_tombstone: bool,
-    /// Of key and value.
+    /// A digest of the key and the value.
     pub digest: Digest,
 }
 
 record_fields!(RecordFacts { offset, timestamp, key, is_tombstone, digest });
 
-/// A log as a restarted replica loaded it.
+/// The state of a log after a restarted replica has loaded it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecoveryFacts {
     pub partition: TopicPartition,
@@ -190,15 +202,15 @@ pub struct RecoveryFacts {
     pub start: Offset,
     /// The log end offset.
     pub end: Offset,
-    /// From its checkpoint.
+    /// The high watermark, as restored from the checkpoint.
     pub high_watermark: Offset,
     /// Whether the last shutdown was clean, so that no segment had to be scanned.
     pub was_clean: bool,
-    /// The length of an incomplete batch at the end that was removed.
+    /// The size in bytes of the incomplete batch that recovery removed from the end of the log.
     pub torn_bytes: u64,
-    /// The leader epoch cache: each epoch with its start offset.
+    /// The leader epoch cache, which lists each epoch with its start offset.
     pub epochs: Vec<(LeaderEpoch, Offset)>,
-    /// Every batch of the log.
+    /// Every batch in the log.
     pub batches: Vec<Arc<BatchFacts>>,
 }
 
@@ -207,22 +219,22 @@ record_fields!(RecoveryFacts { partition, start, end, high_watermark, was_clean,
 impl NamedDisplay for RecoveryFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         let Self { start, end, high_watermark, .. } = self;
-        let partition = names.partition(self.partition);
-        let how = if self.was_clean { "clean" } else { "scanned" };
-        let torn = if self.torn_bytes > 0 { format!(", {} torn bytes removed", self.torn_bytes) } else { String::new() };
-        write!(f, "{partition}: {start} to {end}, HW {high_watermark} from its checkpoint ({how}{torn})")
+        let (partition, offsets) = (names.partition(self.partition), records_below(*start, *end));
+        let how = if self.was_clean { "after a clean shutdown" } else { "by scanning its log" };
+        let torn = if self.torn_bytes > 0 { format!(", {} removed", counted(self.torn_bytes, "torn byte")) } else { String::new() };
+        write!(f, "{partition} {how} ({offsets}, checkpointed HW {high_watermark}{torn})")
     }
 }
 
-/// One lookup made in two ways.
+/// The results of one lookup, performed both through the index and by a scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IndexProbe {
     pub partition: TopicPartition,
     /// The segment's base offset.
     pub base: Offset,
-    /// The offset looked up.
+    /// The offset that was looked up.
     pub offset: Offset,
-    /// The timestamp looked up instead, if it was one.
+    /// The timestamp that was looked up, if the lookup was by timestamp rather than by offset.
     pub timestamp: Option<Timestamp>,
     /// The base offset of the batch found with the index.
     pub indexed: Option<Offset>,
@@ -233,7 +245,7 @@ pub struct IndexProbe {
 record_fields!(IndexProbe { partition, base, offset, timestamp, indexed, scanned });
 
 impl RecoveryFacts {
-    /// The recovery of an empty log.
+    /// Returns the recovery result for an empty log.
     #[must_use]
     pub fn of_nothing(partition: TopicPartition) -> Self {
         Self {
@@ -249,38 +261,38 @@ impl RecoveryFacts {
     }
 }
 
-/// Why retention deletes a segment.
+/// The reason why retention deletes a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RetentionReason {
-    /// Its largest timestamp is older than `retention.ms`.
+    /// The segment's largest timestamp is older than `retention.ms`.
     Time,
-    /// Without it the log still has at least `retention.bytes`.
+    /// The log would still hold at least `retention.bytes` without the segment.
     Size,
-    /// The log start offset is not below its end.
+    /// The entire segment is below the log start offset.
     BelowLogStart,
 }
 
 tagged_enum!(RetentionReason {
     0 Time "older than retention.ms",
-    1 Size "more than retention.bytes",
-    2 BelowLogStart "below the log start",
+    1 Size "the log exceeds retention.bytes",
+    2 BelowLogStart "below the log start offset",
 });
 
-/// A segment that retention deleted, with the values that decided it.
+/// A segment that retention deleted, together with the values that led to the decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetentionFacts {
     pub partition: TopicPartition,
-    /// Its first offset (included).
+    /// The segment's base offset (inclusive).
     pub base: Offset,
-    /// Its end offset (excluded).
+    /// The segment's end offset (exclusive).
     pub end: Offset,
-    /// In bytes.
+    /// The segment's size in bytes.
     pub size: u64,
-    /// If no record has a timestamp: when its file was last written.
+    /// The segment's largest timestamp, or the file's modification time if no record has a timestamp.
     pub largest_timestamp: Timestamp,
-    /// The broker's wall clock.
+    /// The broker's wall-clock time.
     pub wall: Timestamp,
-    /// The bytes of the whole log before.
+    /// The size of the whole log before the deletion, in bytes.
     pub log_size: u64,
     pub high_watermark: Offset,
     pub why: RetentionReason,
@@ -288,36 +300,36 @@ pub struct RetentionFacts {
 
 record_fields!(RetentionFacts { partition, base, end, size, largest_timestamp, wall, log_size, high_watermark, why });
 
-/// Why the cleaner drops a record.
+/// The reason why the log cleaner removes a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CleaningReason {
-    /// A newer record has its key.
+    /// A newer record has the same key.
     Superseded,
-    /// A tombstone past its delete horizon; or the marker of a transaction of which no record is left.
+    /// The record is a tombstone past its delete horizon, or the marker of a transaction that has no remaining records.
     Tombstone,
     /// A compacted log cannot keep a record without a key.
     Keyless,
-    /// Its transaction was aborted.
+    /// The record belongs to an aborted transaction.
     Aborted,
 }
 
 tagged_enum!(CleaningReason { 0 Superseded, 1 Tombstone, 2 Keyless, 3 Aborted });
 
-/// The segment that replaced a run of adjacent segments.
+/// A cleaned segment, which replaced a group of adjacent segments.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CleanedFacts {
     pub partition: TopicPartition,
-    /// The first offset of the run (included).
+    /// The base offset of the replaced segments (inclusive).
     pub base: Offset,
-    /// The end offset of the run (excluded).
+    /// The end offset of the replaced segments (exclusive).
     pub end: Offset,
-    /// The broker's wall clock.
+    /// The broker's wall-clock time.
     pub wall: Timestamp,
     /// The number of records kept.
     pub kept: u32,
-    /// The records dropped, in offset order.
+    /// The records that were removed, in offset order.
     pub dropped: Vec<(Offset, CleaningReason)>,
-    /// The batches whose tombstones got a delete horizon now: base offset and horizon (KIP-534).
+    /// The base offset and delete horizon of each batch whose tombstones were assigned a horizon in this pass (KIP-534).
     pub horizons: Vec<(Offset, Timestamp)>,
     pub bytes_before: u64,
     pub bytes_after: u64,
@@ -329,23 +341,25 @@ impl NamedDisplay for CleanedFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         let Self { base, end, kept, .. } = self;
         let (partition, dropped) = (names.partition(self.partition), self.dropped.len());
-        write!(f, "{partition} {base} to {end}: keeps {kept}, drops {dropped}")
+        let offsets = records_below(*base, *end);
+        write!(f, "{offsets} of {partition}: {kept} kept, {dropped} removed")
     }
 }
 
-/// Why a log was truncated.
+/// The reason why a log was truncated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TruncationReason {
-    /// The leader's log diverges from there (KIP-101, KIP-279, KIP-595).
+    /// The follower's log diverges from the leader's log at the truncation offset (KIP-101, KIP-279, KIP-595).
     DivergingEpoch,
-    /// The old rule: a new follower truncates to its own high watermark.
+    /// A new follower truncated its log to its own high watermark, as Kafka did before KIP-101.
     HighWatermark,
-    /// The leader's log begins after this one's end: it starts again from there.
+    /// The leader's log starts after the end of the follower's log, so the follower restarts its log at the leader's log start
+    /// offset.
     BehindLogStart,
 }
 
 tagged_enum!(TruncationReason {
-    0 DivergingEpoch "the logs diverge there",
-    1 HighWatermark "to its own high watermark (old rule)",
-    2 BehindLogStart "the leader's log starts later",
+    0 DivergingEpoch "to match the leader",
+    1 HighWatermark "to match its own HW, as before KIP-101",
+    2 BehindLogStart "because the leader's log starts later",
 });

@@ -1,9 +1,9 @@
-//! Every fact that can happen in a run, one file per subject. A fact is declared in one place, with its number in traces, its
-//! fields, its text and the sentence above it, which the book's glossary prints (see [`mod@facts`]).
+//! All events that can occur in a run, with one file per category. Each event is declared in one place, together with its trace
+//! tag, its fields, its display text and the doc comment that appears in the book's glossary (see [`mod@facts`]).
 //!
-//! Checks, views, stories, exports and the trace hash know these facts and nothing else of a machine.
+//! Checks, views, explanations, exports and the trace hash observe the state machines only through these events.
 //!
-//! Invariant: an [`Event`] has at most 96 bytes; larger fields are behind an `Arc`.
+//! Invariant: an [`Event`] occupies at most 96 bytes. Larger fields are stored in an `Arc`.
 
 pub mod canonical;
 mod client;
@@ -53,21 +53,21 @@ pub use text::{EventText, Mark, counted, plural};
 pub use transaction::{TRANSACTIONS_TOPIC, TransactionFact, TransactionFacts, TransactionState, TransactionalId};
 pub use world::{CrashKind, DiskFault, RunFacts, WorldFact};
 
-/// One event of a run.
+/// One event in a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
-    /// Its index in the trace.
+    /// The event's index in the trace.
     pub step: Step,
-    /// The world's true time, whatever the process's clocks show.
+    /// The true simulated time of the event, regardless of what the process's clocks show.
     pub at: Instant,
-    /// The process that emitted it, or that it was done to.
+    /// The process that emitted the event or was affected by it.
     pub process: ProcessId,
-    /// Its causes.
+    /// The earlier events that caused this event.
     pub trail: Trail,
     pub fact: Fact,
 }
 
-const _: () = assert!(size_of::<Event>() <= 96, "a run of a million events keeps them all");
+const _: () = assert!(size_of::<Event>() <= 96, "events must stay small because a run can keep a million of them in memory");
 
 impl Field for Fact {
     fn put(&self, out: &mut Vec<u8>) {
@@ -79,7 +79,7 @@ impl Field for Fact {
 }
 
 impl Event {
-    /// Appends the canonical form.
+    /// Appends the event's canonical encoding to `out`.
     pub fn put(&self, out: &mut Vec<u8>) {
         self.step.put(out);
         self.at.put(out);
@@ -89,7 +89,7 @@ impl Event {
         self.fact.put(out);
     }
 
-    /// Reads the canonical form. Errors: as [`Field::take`].
+    /// Decodes an event from its canonical encoding. Returns the same errors as [`Field::take`].
     pub fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
         Ok(Self {
             step: Step::take(input)?,
@@ -100,43 +100,44 @@ impl Event {
         })
     }
 
-    /// The event in words. `events` are the run's events from step 0, as far as they are kept: a message is described by the event
-    /// of its sending.
+    /// Returns a one-line description of the event. `events` holds the run's retained events, starting at step 0, and is used to
+    /// look up the event that sent a message or a record.
     #[must_use]
     pub fn text(&self, names: &Names, events: &[Self]) -> EventText {
         self.fact.text(self, TextContext { names, events })
     }
 
-    /// Whether the event is a beat, one that `run` prints and the screen stops at: changes of records, leaders, memberships and
-    /// promises, and everything that goes wrong; not heartbeats, the metadata log, or messages whose effect has an event of its own.
+    /// Returns whether this is a key event, which `run` prints and the terminal UI stops at. Key events include all failures and
+    /// all changes to records, leadership, membership and guarantees. Heartbeats, metadata log activity and messages whose effect
+    /// has a separate event are not key events.
     #[must_use]
     pub fn is_beat(&self) -> bool {
         self.fact.is_beat(self)
     }
 }
 
-/// The event at a step of a run's events from step 0.
+/// Returns the event at `step`. `events` must start at step 0.
 #[must_use]
 pub fn event_at(events: &[Event], step: Step) -> Option<&Event> {
     events.get(usize::try_from(step.0).ok()?)
 }
 
-/// One line of the glossary.
+/// One entry in the event glossary.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
-    /// Such as `replica`.
+    /// The event's category, such as `replica`.
     pub subject: &'static str,
-    /// Such as `HighWatermarkAdvanced`.
+    /// The event's name, such as `HighWatermarkAdvanced`.
     pub name: &'static str,
-    /// Its one sentence.
+    /// The event's doc comment.
     pub doc: &'static str,
-    /// The names of its fields.
+    /// The names of the event's fields.
     pub fields: &'static [&'static str],
 }
 
 macro_rules! subjects {
     ($($(#[doc = $doc:literal])+ $subject:ident($type:ident)),* $(,)?) => {
-        /// What happened, by subject.
+        /// The payload of an event, grouped by category.
         #[derive(Clone, Debug, PartialEq)]
         pub enum Fact { $($(#[doc = $doc])+ $subject($type)),* }
 
@@ -147,13 +148,13 @@ macro_rules! subjects {
         })*
 
         impl Fact {
-            /// The fact's name, such as `HighWatermarkAdvanced`.
+            /// Returns the event's name, such as `HighWatermarkAdvanced`.
             #[must_use]
             pub fn name(&self) -> &'static str {
                 match self { $(Self::$subject(fact) => fact.name()),* }
             }
 
-            /// The fact's fixed number.
+            /// Returns the event's fixed numeric tag.
             #[must_use]
             pub fn tag(&self) -> u16 {
                 match self { $(Self::$subject(fact) => fact.tag()),* }
@@ -167,13 +168,13 @@ macro_rules! subjects {
                 match self { $(Self::$subject(fact) => fact.is_beat(event)),* }
             }
 
-            /// Appends the canonical form: the tag, then the fields.
+            /// Appends the canonical encoding, which consists of the tag followed by the fields.
             pub fn put(&self, out: &mut Vec<u8>) {
                 self.tag().put(out);
                 match self { $(Self::$subject(fact) => fact.put_fields(out)),* }
             }
 
-            /// Reads the canonical form. Errors: as [`Field::take`].
+            /// Decodes a payload from its canonical encoding. Returns the same errors as [`Field::take`].
             pub fn take(input: &mut &[u8]) -> Result<Self, StorageError> {
                 let tag = u16::take(input)?;
                 $(if let Some(fact) = $type::take_fields(tag, input)? {
@@ -182,7 +183,7 @@ macro_rules! subjects {
                 Err(canonical::unknown("event", tag))
             }
 
-            /// Every fact there is, in the order of the subjects.
+            /// Returns the glossary entries for all events, ordered by category.
             #[must_use]
             pub fn glossary() -> Vec<Entry> {
                 let mut all = Vec::new();
@@ -196,21 +197,21 @@ macro_rules! subjects {
 subjects! {
     /// Connections and messages.
     Network(NetworkFact),
-    /// What a replica's log does.
+    /// Operations on a replica's log.
     Log(LogFact),
     /// Leaders, followers, the ISR and the high watermark.
     Replica(ReplicaFact),
-    /// What the controller decides.
+    /// Decisions made by the controller.
     Controller(ControllerFact),
     /// The metadata log and its quorum.
     Raft(RaftFact),
-    /// What producers, consumers and admins do.
+    /// Events emitted by producers, consumers and admin clients.
     Client(ClientFact),
-    /// Groups, their members and their offsets, as their coordinator decides.
+    /// The group coordinator's decisions about consumer groups, their members and their offsets.
     Group(GroupFact),
-    /// Transactions, as their coordinator decides.
+    /// The transaction coordinator's decisions about transactions.
     Transaction(TransactionFact),
-    /// What is done to the world on purpose.
+    /// Faults that are deliberately injected into the simulation.
     Fault(FaultFact),
     /// Processes, clocks, disks and the run itself.
     World(WorldFact),

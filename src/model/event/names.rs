@@ -1,8 +1,7 @@
-//! The names of a run's processes, topics and faults.
+//! The display names of a run's processes, topics and faults.
 //!
-//! Invariant: a name comes from an event (`RunStarted`, `TopicCreated`, `FaultDrawn`); what has no name yet prints as its number.
-//!
-//! Called by: everything that prints.
+//! Invariant: every name comes from an event (`RunStarted`, `TopicCreated` or `FaultDrawn`). A process, topic or fault that has no
+//! name yet is displayed by its number.
 
 use crate::sorted::SortedMap;
 use std::borrow::Cow;
@@ -11,7 +10,7 @@ use super::keys::Keys;
 use super::{ControllerFact, Event, Fact, FaultFact, FaultIndex, WorldFact};
 use crate::ids::{BrokerSet, Offset, ProcessId, TopicId, TopicPartition};
 
-/// The names of a run.
+/// The display names of a run's processes, topics and faults.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Names {
     processes: SortedMap<ProcessId, String>,
@@ -20,7 +19,7 @@ pub struct Names {
 }
 
 impl Names {
-    /// The names in these events.
+    /// Collects the names that `events` define.
     #[must_use]
     pub fn of(events: &[Event]) -> Self {
         let mut names = Self::default();
@@ -30,7 +29,7 @@ impl Names {
         names
     }
 
-    /// Adds the names in an event.
+    /// Adds any names that the event defines.
     pub fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::World(WorldFact::RunStarted { run }) => {
@@ -47,25 +46,25 @@ impl Names {
         }
     }
 
-    /// A process: `b1`, `k1`, or a client's own name.
+    /// Returns a process's name, such as `b1`, `k1` or the name configured for a client.
     #[must_use]
     pub fn process(&self, process: ProcessId) -> Cow<'_, str> {
         self.processes.get(&process).map_or_else(|| Cow::Owned(process.to_string()), |name| Cow::Borrowed(name.as_str()))
     }
 
-    /// A topic's name.
+    /// Returns a topic's name.
     #[must_use]
     pub fn topic(&self, topic: TopicId) -> Cow<'_, str> {
         self.topics.get(&topic).map_or_else(|| Cow::Owned(topic.to_string()), |name| Cow::Borrowed(name.as_str()))
     }
 
-    /// A place in a partition: `orders-0 offset 5`.
+    /// Formats an offset in a partition, such as `offset 5 of orders-0`.
     #[must_use]
     pub fn place(&self, partition: TopicPartition, offset: Offset) -> String {
-        format!("{} offset {offset}", self.partition(partition))
+        format!("offset {offset} of {}", self.partition(partition))
     }
 
-    /// A partition: `orders-0`.
+    /// Returns a partition's name, such as `orders-0`.
     #[must_use]
     pub fn partition(&self, partition: TopicPartition) -> String {
         match self.topics.get(&partition.topic) {
@@ -74,13 +73,13 @@ impl Names {
         }
     }
 
-    /// An error message in one line, with the paths in it named by topic (`orders-0/…`) instead of topic id (`t1-0/…`).
+    /// Formats an error message as a single line, replacing topic IDs in file paths (`t1-0/…`) with topic names (`orders-0/…`).
     #[must_use]
     pub fn message(&self, text: &str) -> String {
         text.split_whitespace().map(|word| self.path(word)).collect::<Vec<_>>().join(" ")
     }
 
-    /// A word with the names of topics, if it is the path of a file.
+    /// Replaces topic IDs with topic names if `word` is a file path.
     fn path<'a>(&self, word: &'a str) -> Cow<'a, str> {
         if !word.contains('/') {
             return Cow::Borrowed(word);
@@ -94,23 +93,23 @@ impl Names {
         Cow::Owned(parts.collect::<Vec<_>>().join("/"))
     }
 
-    /// How to read the keys of a partition's records.
+    /// Returns the encoding of a partition's record keys.
     #[must_use]
     pub fn keys(&self, partition: TopicPartition) -> Keys {
         Keys::of(&self.partition(partition))
     }
 
-    /// A fault of the scenario, as written there, or a random one, as drawn.
+    /// Returns the text of a scenario fault or a generated random fault.
     #[must_use]
     pub fn fault(&self, fault: FaultIndex) -> Cow<'_, str> {
         self.faults.get(&fault).map_or_else(|| Cow::Owned(format!("fault {}", fault.0)), |text| Cow::Borrowed(text.as_str()))
     }
 
-    /// The same without its time and its duration: `cut b1 | b2`.
+    /// Returns the text of a fault without its start time and duration, such as `cut b1 | b2`.
     #[must_use]
     pub fn fault_in_short(&self, fault: FaultIndex) -> String {
         let text = self.fault(fault);
-        // `1.180s cut b1 | b2, heal after 400ms` or `after p1 ack 2: crash b1, restart after 1s`.
+        // The text looks like `1.180s cut b1 | b2, heal after 400ms` or `after p1 ack 2: crash b1, restart after 1s`.
         let text = match text.strip_prefix("after ").and_then(|after| after.split_once(": ")) {
             Some((_, action)) => action,
             None => text
@@ -122,17 +121,17 @@ impl Names {
         ends.iter().find_map(|end| text.split_once(end)).map_or(text, |(action, _)| action).to_owned()
     }
 
-    /// Every process that has a name, in the order of ids.
+    /// Returns every named process, ordered by ID.
     pub fn processes(&self) -> impl Iterator<Item = (ProcessId, &str)> {
         self.processes.iter().map(|(id, name)| (*id, name.as_str()))
     }
 
-    /// Every topic that has a name, in the order of ids.
+    /// Returns every named topic, ordered by ID.
     pub fn topics(&self) -> impl Iterator<Item = (TopicId, &str)> {
         self.topics.iter().map(|(id, name)| (*id, name.as_str()))
     }
 
-    /// A set of brokers: `b1, b2`.
+    /// Formats a set of brokers, such as `b1, b2`.
     #[must_use]
     pub fn brokers(&self, brokers: BrokerSet) -> String {
         if brokers.is_empty() {

@@ -1,4 +1,4 @@
-//! Facts of the network: connections and messages.
+//! Network events, which cover connections and messages.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -7,135 +7,152 @@ use super::canonical::{Field, record_fields, tagged_enum, unknown};
 use super::facts::facts;
 use super::fault::FaultIndex;
 use super::security::{DenialFacts, invalidity, shown};
-use super::text::{NamedDisplay, TextContext, optional};
+use super::text::{NamedDisplay, TextContext, api_phrase, counted, optional};
 use super::{ApiKey, Fact, Names, event_at};
 use crate::error::{ErrorCode, StorageError};
 use crate::ids::{CorrelationId, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 use crate::security::{Access, Identity};
 use crate::time::Duration;
 
-// Few of these are beats: what a message did, or the error it carried, is in the event of the process that handled it.
+// Few network events are key events, because the process that handles a message emits a separate event for its effect or error.
 facts! {
     /// Connections and messages.
     "network" NetworkFact |event, ctx| {
-        /// A client, or a broker acting as one, opened a connection to a server.
+        /// A client, or a broker acting as a client, opened a connection to a server.
         [100] ConnectionOpened { server: ProcessId, purpose: Purpose, connection: ConnectionNumber }
             Change "connects to {server} {purpose}"
             beat(false)
-        /// A connection was closed by its client, or reset.
+        /// A connection was closed by its client or was reset.
         [101] ConnectionClosed { server: ProcessId, purpose: Purpose, connection: ConnectionNumber, why: CloseReason }
             Change "{why} its connection to {server} {purpose}"
             beat(false)
-        /// A request or a response left its sender. Later events name it by this step.
+        /// A process sent a request or a response. Later events refer to the message by the step of this event.
         [102] MessageSent { to: ProcessId, message: MessageFacts }
-            Sent "{message} to {to}"
+            Sent "sends {name} to {to}{details}" (name = message.name(), details = message.details(ctx.names))
             beat(false)
-        /// The message sent at that step arrived.
+        /// A message arrived at its destination. `sent` is the step at which the message was sent.
         [103] MessageDelivered { sent: Step, from: ProcessId, connection: ConnectionNumber }
-            Received "{message} from {from}" (message = message_sent_at(*sent, ctx))
+            Received "receives {name} from {from}{details}" (name = name_at(*sent, ctx), details = details_at(*sent, ctx))
             beat(false)
-        /// The message sent at that step was lost.
+        /// A message was lost. `sent` is the step at which the message was sent.
         [104] MessageDropped { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
-            Lost "{message} to {to} is lost: {why}{fault}"
-            (message = message_sent_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
+            Lost "fails to deliver {name} to {to}: {why}{fault}"
+            (name = name_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
             beat(*why == DropReason::Disconnected)
-        /// The request sent at that step will be delivered a second time, on another connection.
+        /// A request was duplicated and will be delivered a second time on another connection. `sent` is the step at which the
+        /// request was sent.
         [105] MessageDuplicated { sent: Step, to: ProcessId, connection: ConnectionNumber }
-            Sent "{message} to {to} arrives a second time" (message = message_sent_at(*sent, ctx))
+            Sent "has {name} delivered twice to {to}{details}" (name = name_at(*sent, ctx), details = details_at(*sent, ctx))
             beat(false)
-        /// The message sent at that step is delayed, and so are all later ones of its connection.
+        /// A message was delayed, along with all later messages on the same connection. `sent` is the step at which the message was
+        /// sent.
         [106] MessageDelayed { sent: Step, by_us: u64, fault: Option<FaultIndex> }
-            Clock "{message} takes {delay} longer" (message = message_sent_at(*sent, ctx), delay = Duration(*by_us))
+            Clock "has {name} delayed by {delay}{details}"
+            (name = name_at(*sent, ctx), details = details_at(*sent, ctx), delay = Duration(*by_us))
             beat(false)
-        /// The message sent at that step was lost, or is behind one that was. TCP keeps it and sends it again until it arrives or is
-        /// given up.
+        /// A message was lost in transit or is queued behind a lost message. TCP retransmits the message until it arrives or the
+        /// connection is abandoned.
         [107] MessageHeld { sent: Step, to: ProcessId, why: DropReason, fault: Option<FaultIndex> }
-            Lost "{message} to {to} waits: {why}{fault}"
-            (message = message_sent_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
+            Lost "cannot deliver {name} to {to} yet: {why}{fault}"
+            (name = name_at(*sent, ctx), fault = optional(*fault, |fault| format!(" ({})", ctx.names.fault(fault))))
             beat(false)
-        /// A fault refused the request sent at that step: its server answers with this error, and does not carry it out.
+        /// An injected fault made a server reject a request with the error `code` instead of processing the request.
         [108] RequestRefused { sent: Step, from: ProcessId, code: ErrorCode, fault: FaultIndex }
-            Refused "refuses {message} from {from}: {code} ({fault})" (message = message_sent_at(*sent, ctx))
-        /// A broker knows who the client of a connection is.
+            Refused "rejects {name} from {from}: {code} ({fault})" (name = name_at(*sent, ctx))
+        /// A broker authenticated the client on a connection.
         [109] ClientAuthenticated { client: ProcessId, connection: ConnectionNumber, identity: Arc<Identity>, access: Access }
-            Change "knows {client} as {identity}" beat(false)
-        /// A broker refused a password, and closes the connection. The client is not told whether its user is known.
+            Change "authenticates {client} as {identity}" beat(false)
+        /// A broker rejected a client's password and closed the connection. The error does not reveal to the client whether the
+        /// user exists.
         [110] LoginRefused { client: ProcessId, identity: Arc<Identity>, is_known: bool, is_repeated: bool }
-            Refused "refuses the login of {client} as {identity}: {why}"
-            (why = if *is_known { "wrong password" } else { "it knows no password of this user" })
+            Refused "fails to authenticate {client} as {identity}: {why}"
+            (why = if *is_known { "wrong password" } else { "no password is stored for this user" })
             beat(!*is_repeated)
-        /// A server refused a request, or a part of it, for lack of a right.
+        /// A server denied all or part of a request because the client lacks the required permission.
         [111] AccessDenied { client: ProcessId, denial: Arc<DenialFacts>, is_repeated: bool }
-            Refused "refuses {client}: {denial}" beat(!*is_repeated)
-        /// One end of a new connection refused the certificate of the other. By its own clock the certificate ended `off_ms` ago, or,
-        /// if that is negative, is still to begin.
+            Refused "denies a request from {client}: {denial}" beat(!*is_repeated)
+        /// One end of a new connection rejected the other end's certificate. According to the rejecting process's clock, the
+        /// certificate expired `off_ms` milliseconds ago, or is not yet valid if `off_ms` is negative.
         [112] CertificateRefused { peer: ProcessId, holder: Arc<String>, off_ms: i64, is_repeated: bool }
-            Refused "refuses the certificate of {holder}: by its clock {why}" (holder = shown(holder), why = invalidity(*off_ms))
+            Refused "rejects the certificate of {holder}, which {why} by the local clock"
+            (holder = shown(holder), why = invalidity(*off_ms))
             beat(!*is_repeated)
     }
 }
 
-/// The message sent at a step, in words; its number if that event is not kept.
-fn message_sent_at(sent: Step, ctx: TextContext<'_>) -> String {
+/// Returns the message that was sent at a step, or `None` if that event was not retained.
+fn message_sent_at(sent: Step, ctx: TextContext<'_>) -> Option<MessageFacts> {
     match event_at(ctx.events, sent).map(|event| &event.fact) {
-        Some(Fact::Network(NetworkFact::MessageSent { message, .. })) => ctx.named(message).to_string(),
-        _ => format!("message {sent}"),
+        Some(Fact::Network(NetworkFact::MessageSent { message, .. })) => Some(*message),
+        _ => None,
     }
 }
 
-/// The parts of a message that the trace keeps.
+/// Returns the kind of message that was sent at a step, or the step number if that event was not retained.
+fn name_at(sent: Step, ctx: TextContext<'_>) -> String {
+    message_sent_at(sent, ctx).map_or_else(|| format!("message {sent}"), MessageFacts::name)
+}
+
+fn details_at(sent: Step, ctx: TextContext<'_>) -> String {
+    optional(message_sent_at(sent, ctx), |message| message.details(ctx.names))
+}
+
+/// The parts of a message that are stored in the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageFacts {
     pub api: ApiKey,
-    /// A response, not a request.
+    /// Whether the message is a response rather than a request.
     pub is_response: bool,
-    /// The purpose of its connection.
+    /// The purpose of the connection that carries the message.
     pub purpose: Purpose,
-    /// The request's number on that connection.
+    /// The request's correlation ID, which is unique within the connection.
     pub correlation: CorrelationId,
-    /// The first partition that it names.
+    /// The first partition that the message refers to.
     pub partition: Option<TopicPartition>,
-    /// The offset it has for that partition. Fetch: where to read; its answer: the first batch's base offset, or without batches
-    /// the high watermark, or with `diverging` the end of that epoch. Produce's answer: the base offset.
+    /// The offset that the message carries for `partition`. A Fetch request carries the fetch offset, and a Produce response
+    /// carries the base offset. A Fetch response carries the first batch's base offset, the high watermark if the response has no
+    /// batches, or the end offset of the `diverging` epoch if that field is set.
     pub offset: Option<Offset>,
-    /// Fetch's answer: the last epoch that both logs have; they diverge at its end.
+    /// In a Fetch response, the last epoch that the two logs share. The logs diverge at the end of that epoch.
     pub diverging: Option<LeaderEpoch>,
-    /// The number of record batches in it.
+    /// The number of record batches in the message.
     pub batches: u16,
     pub error: Option<ErrorCode>,
 }
 
 record_fields!(MessageFacts { api, is_response, purpose, correlation, partition, offset, diverging, batches, error });
 
-/// `fetch orders-0 at 7`, `produce answer orders-0: stored at 6`.
-impl NamedDisplay for MessageFacts {
-    fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
-        f.write_str(self.api.text())?;
-        if self.is_response {
-            f.write_str(" answer")?;
-        }
-        if let Some(partition) = self.partition {
-            write!(f, " {}", names.partition(partition))?;
-        }
+impl MessageFacts {
+    /// Returns the kind of message, such as `a Fetch request`.
+    fn name(self) -> String {
+        api_phrase(self.api, if self.is_response { "response" } else { "request" })
+    }
+
+    /// Summarizes the message's contents, as in ` (orders-0, offset 7)`. Returns an empty string if there is nothing to show.
+    fn details(self, names: &Names) -> String {
+        let partition = self.partition.map(|partition| names.partition(partition));
+        let parts: Vec<String> = partition.into_iter().chain(self.contents()).collect();
+        if parts.is_empty() { String::new() } else { format!(" ({})", parts.join(", ")) }
+    }
+
+    fn contents(self) -> Option<String> {
         if let Some(error) = self.error {
-            return write!(f, ": {}", error.name());
+            return Some(error.name().to_owned());
         }
         if let (Some(epoch), Some(end)) = (self.diverging, self.offset) {
-            return write!(f, ": the logs diverge at the end of {epoch}, {end}");
+            return Some(format!("diverging epoch {} ends at offset {end}", epoch.0));
         }
-        let batches = || if self.batches == 1 { "1 batch".to_owned() } else { format!("{} batches", self.batches) };
+        let batches = counted(self.batches, "batch");
         match (self.api, self.is_response, self.offset) {
-            (ApiKey::Fetch, true, Some(offset)) if self.batches > 0 => write!(f, ": {} from {offset}", batches()),
-            (ApiKey::Fetch, true, _) => f.write_str(": nothing new"),
-            (ApiKey::Produce, true, Some(offset)) => write!(f, ": stored at {offset}"),
-            (ApiKey::Produce, false, _) if self.batches > 0 => write!(f, ": {}", batches()),
-            (_, _, Some(offset)) => write!(f, " at {offset}"),
-            _ => Ok(()),
+            (ApiKey::Fetch, true, Some(offset)) if self.batches > 0 => Some(format!("{batches} from offset {offset}")),
+            (ApiKey::Fetch, true, _) => Some("no records".to_owned()),
+            (ApiKey::Produce, false, _) if self.batches > 0 => Some(batches),
+            (_, _, offset) => offset.map(|offset| format!("offset {offset}")),
         }
     }
 }
 
-/// Numbers the connections of a run, from 1, in the order they were opened.
+/// A connection's number within a run. Connections are numbered from 1 in the order in which they were opened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConnectionNumber(pub u32);
 
@@ -148,37 +165,37 @@ impl Field for ConnectionNumber {
     }
 }
 
-/// What a connection is for. A client has one connection per server and purpose.
+/// The purpose of a connection. A client has one connection for each combination of server and purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Purpose {
-    /// The requests of a consumer or an admin.
+    /// Requests from a consumer or an admin client.
     Client,
-    /// Fetches of a follower.
+    /// Fetch requests from a follower.
     Fetcher,
-    /// A broker's fetches of the metadata log.
+    /// A broker's fetch requests for the metadata log.
     MetadataFetcher,
     /// A broker's registration and heartbeats.
     Heartbeat,
-    /// A broker's AlterPartition and forwarded requests.
+    /// A broker's AlterPartition requests and the requests that it forwards to the controller.
     ToController,
-    /// Requests between the quorum's servers.
+    /// Requests between members of the metadata quorum.
     Quorum,
-    /// A consumer's requests to its group's coordinator, which must not wait behind a long poll.
+    /// A consumer's requests to its group coordinator, which must not be blocked by a long-polling fetch.
     Coordinator,
-    /// The requests of the producer that a consumer's application writes with.
+    /// Requests from the producer that a consumer application uses to write its output.
     Producer,
-    /// A broker's questions to other brokers whether a partition is in a transaction.
+    /// A broker's requests to other brokers to verify that a partition is part of a transaction.
     Transactions,
-    /// The markers of transactions, which Kafka sends over connections of their own.
+    /// Transaction markers, which Kafka sends over dedicated connections.
     Markers,
-    /// The requests of one of the clients of a service.
+    /// Requests from one of a service's clients.
     Service(u8),
-    /// The requests of such a client to its group's coordinator.
+    /// Requests from one of a service's clients to its group coordinator.
     ServiceCoordinator(u8),
 }
 
 impl Purpose {
-    /// The byte in a trace. The connections of a service have the number of its client behind it.
+    /// Returns the tag byte used in traces. For a service's connections, the client number follows the tag.
     fn tag(self) -> u8 {
         match self {
             Self::Client => 0,
@@ -196,36 +213,36 @@ impl Purpose {
         }
     }
 
-    /// For choices that are drawn for each purpose.
+    /// Returns a number that distinguishes the random choices made for different purposes.
     #[must_use]
     pub fn number(self) -> u64 {
         u64::from(self.tag()) | u64::from(self.service_client().unwrap_or(0)) << u8::BITS
     }
 
-    /// As the texts of events have it.
+    /// Returns the phrase that describes this purpose in event texts.
     #[must_use]
     pub fn text(self) -> &'static str {
         match self {
             Self::Client | Self::Service(_) => "as a client",
-            Self::Fetcher => "to follow its partitions",
-            Self::MetadataFetcher => "to follow the metadata log",
-            Self::Heartbeat => "for its heartbeats",
-            Self::ToController => "for requests to the controller",
-            Self::Quorum => "for the quorum",
-            Self::Coordinator | Self::ServiceCoordinator(_) => "for its group",
-            Self::Producer => "to write",
+            Self::Fetcher => "for replication",
+            Self::MetadataFetcher => "to fetch the metadata log",
+            Self::Heartbeat => "for heartbeats",
+            Self::ToController => "for controller requests",
+            Self::Quorum => "for quorum requests",
+            Self::Coordinator | Self::ServiceCoordinator(_) => "for group coordination",
+            Self::Producer => "as a producer",
             Self::Transactions => "for transactions",
-            Self::Markers => "for the markers of transactions",
+            Self::Markers => "for transaction markers",
         }
     }
 
-    /// Whether a consumer has it open to its group's coordinator.
+    /// Returns whether the connection is from a consumer to its group coordinator.
     #[must_use]
     pub fn is_for_coordinator(self) -> bool {
         matches!(self, Self::Coordinator | Self::ServiceCoordinator(_))
     }
 
-    /// The client of a service that has it open.
+    /// Returns the number of the service client that opened the connection, if any.
     #[must_use]
     pub fn service_client(self) -> Option<u8> {
         match self {
@@ -266,46 +283,51 @@ impl NamedDisplay for Purpose {
     }
 }
 
-/// How a connection ended.
+/// The reason why a connection ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CloseReason {
-    /// Its client closed it.
+    /// The client closed the connection.
     ByClient,
-    /// The server is gone.
+    /// The connection was reset because the server is no longer running.
     Reset,
-    /// The server did not answer within `socket.connection.setup.timeout.ms`.
+    /// The server did not respond within `socket.connection.setup.timeout.ms`.
     SetupTimedOut,
-    /// A certificate or a password was refused.
+    /// A certificate or a password was rejected.
     Refused,
 }
 
-tagged_enum!(CloseReason { 0 ByClient "closes", 1 Reset "loses", 2 SetupTimedOut "gives up", 3 Refused "fails to authenticate" });
+tagged_enum!(CloseReason {
+    0 ByClient "closes",
+    1 Reset "loses",
+    2 SetupTimedOut "times out while opening",
+    3 Refused "fails to authenticate on",
+});
 
-/// Why a message was lost, or waits.
+/// The reason why a message was lost or is being held for retransmission.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropReason {
-    /// The link is cut.
+    /// The network link is down.
     Cut,
-    /// The link is lossy.
+    /// The network link is dropping packets.
     Loss,
-    /// An earlier message of this direction of the connection was lost.
+    /// An earlier message in the same direction on the connection was lost.
     Silenced,
-    /// The receiver is down, or has restarted since.
+    /// The receiver is down or has restarted since the message was sent.
     DeadPeer,
     /// The connection was closed before the message arrived.
     Closed,
-    /// The sender died before the message left it.
+    /// The sender crashed before the message was transmitted.
     SenderDied,
-    /// A fault closes the connection instead.
+    /// A fault closed the connection instead of delivering the message.
     Disconnected,
 }
 
 tagged_enum!(DropReason {
-    0 Cut "the link is cut",
-    1 Loss "lossy link",
-    2 Silenced "behind an earlier loss on its connection",
+    0 Cut "the link is down",
+    1 Loss "packet loss",
+    2 Silenced "an earlier message was lost",
     3 DeadPeer "the receiver is down",
     4 Closed "the connection was closed",
-    5 SenderDied "the sender died first",
-    6 Disconnected "its connection is closed instead",
+    5 SenderDied "the sender crashed first",
+    6 Disconnected "a fault closes the connection",
 });

@@ -1,4 +1,4 @@
-//! Facts of the metadata log and its quorum.
+//! Events that concern the metadata log and its quorum.
 
 use std::sync::Arc;
 
@@ -10,68 +10,70 @@ use crate::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 facts! {
     /// The metadata log and its quorum.
     "raft" RaftFact |event, ctx| {
-        /// This controller was elected leader of the metadata quorum.
+        /// A controller was elected leader of the metadata quorum.
         [450] QuorumLeaderElected { epoch: LeaderEpoch }
-            Elected "leads the metadata quorum from {epoch}"
-        /// The metadata below `end` is committed: a majority of the voters has it on disk.
+            Elected "becomes leader of the metadata quorum in {epoch}"
+        /// The metadata log is committed below offset `end`, which means that a majority of the voters have those records on disk.
         [452] MetadataCommitted { end: Offset, epoch: LeaderEpoch }
-            Change "metadata below {end} is committed"
+            Change "commits the metadata log below offset {end}"
             beat(false)
-        /// This broker has applied the metadata below `end`.
+        /// A broker applied the metadata log below offset `end`.
         [453] MetadataApplied { end: Offset }
-            Change "has applied the metadata below {end}"
+            Change "applies the metadata log below offset {end}"
             beat(false)
-        /// This server has another role in the quorum.
+        /// A server's role in the metadata quorum changed.
         [454] QuorumRoleChanged { role: QuorumRole, epoch: LeaderEpoch, leader: Option<ProcessId> }
-            Change "{role} in quorum epoch {epoch}" (role = role_text(*role, *leader))
+            Change "{role} in quorum {epoch}" (role = role_text(*role, *leader))
             beat(match role {
                 QuorumRole::Prospective | QuorumRole::Candidate => true,
-                // Every broker follows the leader, too.
+                // Every broker also follows the quorum leader, but only controllers are worth reporting.
                 QuorumRole::Follower => matches!(event.process, ProcessId::Controller(_)),
-                // The election or the resignation is the beat.
+                // The election or the resignation is already a key event.
                 QuorumRole::Leader | QuorumRole::Resigned | QuorumRole::Unattached => false,
             })
-        /// A voter gave its vote for this epoch to the candidate and has that on disk.
+        /// A voter voted for a candidate in an epoch and persisted the vote to disk.
         [455] VoteCast { epoch: LeaderEpoch, candidate: VoterKey }
             Change "votes for {candidate} in {epoch}" (candidate = candidate.voter)
             // Every candidate votes for itself.
             beat(candidate.voter != event.process)
-        /// A server refused its vote to the candidate, or in a pre-vote (KIP-996) would refuse it.
+        /// A server rejected a candidate's vote request or pre-vote request (KIP-996).
         [456] VoteRefused { epoch: LeaderEpoch, candidate: ProcessId, pre_vote: bool }
-            Refused "{verb} for {candidate} in {epoch}" (verb = if *pre_vote { "would not vote" } else { "does not vote" })
-        /// The quorum's leader resigned from its epoch.
+            Refused "{verb} from {candidate} in {epoch}"
+            (verb = if *pre_vote { "rejects a pre-vote request" } else { "rejects a vote request" })
+        /// The leader of the metadata quorum resigned.
         [457] QuorumLeaderResigned { epoch: LeaderEpoch, why: ResignReason }
             Fault "resigns as quorum leader in {epoch}: {why}"
-        /// This server uses the voter set of the latest such record in its copy of the metadata log, committed or not.
+        /// A server adopted the voter set from the latest voters record in its metadata log, whether or not that record is
+        /// committed.
         [458] VotersChanged { voters: Arc<VoterSetFacts> }
-            Change "uses the voter set {names}{record}"
+            Change "adopts the voter set {names}{record}"
             (
                 names = voters.voters.iter().map(|voter| voter.voter.to_string()).collect::<Vec<_>>().join(", "),
-                record = optional((voters.offset.0 > 0).then_some(voters.offset), |offset| format!(" of record {offset}")),
+                record = optional((voters.offset.0 > 0).then_some(voters.offset), |offset| format!(" from offset {offset}")),
             )
             beat(voters.offset.0 > 0 && matches!(event.process, ProcessId::Controller(_)))
-        /// This server wrote a snapshot of the metadata below `end`.
+        /// A server wrote a snapshot of the metadata log below offset `end`.
         [459] SnapshotTaken { end: Offset, epoch: LeaderEpoch, bytes: u64 }
-            Change "writes a snapshot of the metadata below {end} ({bytes} bytes)"
+            Change "writes a metadata snapshot at offset {end} ({bytes} bytes)"
             beat(false)
-        /// This server replaced its copy of the log by a snapshot fetched from another; the log begins at `end` now.
+        /// A server replaced its metadata log with a snapshot fetched from another server. The log now starts at offset `end`.
         [460] SnapshotInstalled { end: Offset, epoch: LeaderEpoch, from: ProcessId }
-            Change "replaces its metadata log by {from}'s snapshot below {end}"
-        /// A controller that observes the log has caught up far enough to become a voter.
+            Change "replaces its metadata log with {from}'s snapshot at offset {end}"
+        /// An observer controller caught up with the metadata log far enough to become a voter.
         [461] VoterCaughtUp { voter: VoterKey }
-            Change "has caught up: {voter} may become a voter" (voter = voter.voter)
+            Change "sees that {voter} has caught up and can become a voter" (voter = voter.voter)
     }
 }
 
 fn role_text(role: QuorumRole, leader: Option<ProcessId>) -> String {
     let text = match (role, leader) {
-        (QuorumRole::Unattached, _) => "knows no quorum leader",
-        (QuorumRole::Prospective, _) => "sends pre-votes",
+        (QuorumRole::Unattached, _) => "has no known leader",
+        (QuorumRole::Prospective, _) => "requests pre-votes",
         (QuorumRole::Candidate, _) => "becomes a candidate",
-        (QuorumRole::Leader, _) => "leads the quorum",
+        (QuorumRole::Leader, _) => "becomes leader",
         (QuorumRole::Follower, Some(leader)) => return format!("follows {leader}"),
-        (QuorumRole::Follower, None) => "waits for the leader",
-        (QuorumRole::Resigned, _) => "has resigned",
+        (QuorumRole::Follower, None) => "waits for a leader",
+        (QuorumRole::Resigned, _) => "resigns",
     };
     text.to_owned()
 }
@@ -79,45 +81,45 @@ fn role_text(role: QuorumRole, leader: Option<ProcessId>) -> String {
 /// A server's role in the metadata quorum (KIP-595, KIP-996).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QuorumRole {
-    /// It knows no leader, and waits.
+    /// The server knows of no leader and is waiting.
     Unattached,
-    /// It sends pre-votes: would it win an election? The epoch is not raised.
+    /// The server is requesting pre-votes to find out whether it could win an election. A pre-vote does not increment the epoch.
     Prospective,
-    /// It asks for votes in a new epoch.
+    /// The server is requesting votes in a new epoch.
     Candidate,
     Leader,
     Follower,
-    /// It was the leader and has given up its epoch.
+    /// The server was the leader and has resigned.
     Resigned,
 }
 
 tagged_enum!(QuorumRole { 0 Unattached, 1 Prospective, 2 Candidate, 3 Leader, 4 Follower, 5 Resigned });
 
-/// Why a quorum leader resigned.
+/// The reason why a quorum leader resigned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ResignReason {
-    /// No majority fetched from it within the check quorum timeout (KAFKA-15489).
+    /// A majority of the voters did not fetch from the leader within the check quorum timeout (KAFKA-15489).
     CheckQuorum,
-    /// Controlled shutdown.
+    /// The leader is performing a controlled shutdown.
     Shutdown,
-    /// It was removed from the voters (KIP-853).
+    /// The leader was removed from the voter set (KIP-853).
     Removed,
 }
 
 tagged_enum!(ResignReason {
-    0 CheckQuorum "no majority has fetched from it for too long",
+    0 CheckQuorum "a majority of voters stopped fetching",
     1 Shutdown "it is shutting down",
     2 Removed "it is no longer a voter",
 });
 
-/// The voters, as one record of the metadata log names them.
+/// The voter set defined by one record in the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterSetFacts {
-    /// The offset of that record; 0 for the voters that the run started with.
+    /// The offset of the voters record, or 0 for the run's initial voters.
     pub offset: Offset,
-    /// The epoch it was written in.
+    /// The epoch in which the voters record was written.
     pub epoch: LeaderEpoch,
-    /// In ascending order.
+    /// The voters, in ascending order.
     pub voters: Vec<VoterKey>,
 }
 

@@ -1,4 +1,4 @@
-//! The fields and the texts of events about logins, rights and certificates. Clients choose their own names, so all are escaped.
+//! The fields and texts of events about authentication, ACLs and certificates. All names are escaped because clients choose them.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::protocol::ApiKey;
 use crate::security::{Acl, Identity, Operation, ResourceKind};
 use crate::time::Duration;
 
-/// What a client wanted to do and may not.
+/// An operation that a client attempted without the required permission.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct DenialFacts {
     pub identity: Arc<Identity>,
@@ -19,27 +19,27 @@ pub struct DenialFacts {
     pub operation: Operation,
     pub kind: ResourceKind,
     pub name: String,
-    /// The ACL that denies it; `None`: none allows it.
+    /// The ACL that denies the operation, or `None` if the operation was denied because no ACL allows it.
     pub denied_by: Option<Acl>,
 }
 
 record_fields!(DenialFacts { identity, api, operation, kind, name, denied_by });
 
-/// Longer than any name of a topic.
+/// The maximum displayed length of a name, which exceeds the length of any valid topic name.
 const SHOWN_MAX: usize = 300;
 
 pub(super) fn shown(text: &str) -> String {
     readable(text.as_bytes(), SHOWN_MAX)
 }
 
-/// `User:shop may not write topic orders: no ACL allows it`.
+/// Formats the denial, as in `User:shop may not write topic orders (no ACL allows it)`.
 impl fmt::Display for DenialFacts {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
         let (who, what) = (shown(&self.identity.principal), shown(&self.kind.named(&self.name)));
-        write!(f, "{who} may not {} {what}: ", self.operation.word())?;
+        write!(f, "{who} may not {} {what} ", self.operation.word())?;
         match &self.denied_by {
-            Some(acl) => write!(f, "an ACL says \"{}\"", shown(&acl.to_string())),
-            None => f.write_str("no ACL allows it"),
+            Some(acl) => write!(f, "(denied by the ACL \"{}\")", shown(&acl.to_string())),
+            None => f.write_str("(no ACL allows it)"),
         }
     }
 }
@@ -62,8 +62,9 @@ impl NamedDisplay for Identity {
     }
 }
 
-/// Why a certificate is not valid. `off_ms`: how long after its end it is, or if negative, how long before its beginning.
+/// Describes why a certificate is invalid. `off_ms` is the time since the certificate expired or, if negative, the time until the
+/// certificate becomes valid.
 pub(super) fn invalidity(off_ms: i64) -> String {
     let span = Duration::from_millis(off_ms.unsigned_abs());
-    if off_ms < 0 { format!("it is valid only in {span}") } else { format!("it expired {span} ago") }
+    if off_ms < 0 { format!("will not be valid for another {span}") } else { format!("expired {span} ago") }
 }

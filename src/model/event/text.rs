@@ -1,11 +1,11 @@
-//! What the texts of events share. Each text itself stands with its event's declaration, see [`super::facts`].
+//! Helpers for formatting event texts. Each text is defined in its event's declaration (see [`super::facts`]).
 
 use std::fmt::{self, Display, Formatter};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Event, Names};
+use super::{ApiKey, Event, Names};
 use crate::error::ErrorCode;
 use crate::files::FilePath;
 use crate::ids::{
@@ -13,35 +13,35 @@ use crate::ids::{
     SendId, Step, TopicId, TopicPartition,
 };
 
-/// The sign before the text of an event, one column wide.
+/// The one-column symbol that precedes an event's text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mark {
-    /// A message or a request leaves.
+    /// A message or a request was sent.
     Sent,
-    /// A message or an answer arrives.
+    /// A message or a response was received.
     Received,
-    /// State changed.
+    /// The state of a process changed.
     Change,
     /// A leader was elected or took over.
     Elected,
-    /// A process died.
+    /// A process crashed or halted.
     Crash,
-    /// Something began to fail.
+    /// A failure began.
     Fault,
-    /// Something works again.
+    /// A component recovered from a failure.
     Back,
     /// A clock or a delay changed.
     Clock,
     /// Records, offsets or topics were removed.
     Cut,
-    /// A message, bytes or a membership were lost.
+    /// A message, data on disk or a group membership was lost.
     Lost,
-    /// A request was refused.
+    /// A request was rejected.
     Refused,
 }
 
 impl Mark {
-    /// The sign.
+    /// Returns the character that represents this mark.
     #[must_use]
     pub fn sign(self) -> char {
         match self {
@@ -63,9 +63,9 @@ impl Mark {
 /// The text of an event, without its time, process and cause.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventText {
-    /// The sign before it.
+    /// The symbol that precedes the text.
     pub mark: Mark,
-    /// One line.
+    /// The one-line description of the event.
     pub words: String,
 }
 
@@ -75,11 +75,11 @@ impl EventText {
     }
 }
 
-/// What the text of an event may use besides its fields.
+/// The data that an event's text can use in addition to the event's fields.
 #[derive(Clone, Copy)]
 pub(super) struct TextContext<'a> {
     pub(super) names: &'a Names,
-    /// The run's events from step 0, as far as they are kept.
+    /// The run's retained events, starting at step 0.
     pub(super) events: &'a [Event],
 }
 
@@ -88,12 +88,12 @@ impl<'a> TextContext<'a> {
         Named { value, names: self.names }
     }
 
-    /// The key of a record in this partition.
+    /// Formats the key of a record in `partition`.
     pub(super) fn key(self, partition: TopicPartition, key: Option<&Bytes>) -> String {
         key.map_or_else(|| "no key".to_owned(), |key| self.names.keys(partition).words(key, 24))
     }
 
-    /// The keys of the first records of a batch or poll.
+    /// Formats the keys of the first four records of a batch or poll.
     pub(super) fn keys<'k>(self, partition: TopicPartition, keys: impl ExactSizeIterator<Item = Option<&'k Bytes>>) -> String {
         let more = if keys.len() > 4 { ", …" } else { "" };
         let first: Vec<String> = keys.take(4).map(|key| self.key(partition, key)).collect();
@@ -101,7 +101,7 @@ impl<'a> TextContext<'a> {
     }
 }
 
-/// A value with the names of its run.
+/// A value paired with the run's names, so that it can be displayed.
 pub(super) struct Named<'a, T> {
     value: &'a T,
     names: &'a Names,
@@ -113,7 +113,7 @@ impl<T: NamedDisplay> Display for Named<'_, T> {
     }
 }
 
-/// How a field is written in the text of its event: as [`Display`] would, but with the run's names of topics, processes and faults.
+/// Formats a field for an event's text. This trait is like [`Display`], but uses the run's names for topics, processes and faults.
 pub(crate) trait NamedDisplay {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result;
 }
@@ -140,7 +140,6 @@ as_displayed!(
     BrokerId,
     BrokerSet,
     Incarnation,
-    LeaderEpoch,
     Offset,
     ProducerEpoch,
     ProducerId,
@@ -151,6 +150,13 @@ as_displayed!(
 impl<T: NamedDisplay> NamedDisplay for Arc<T> {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         T::fmt(self, names, f)
+    }
+}
+
+/// Formats the epoch as `epoch 3`.
+impl NamedDisplay for LeaderEpoch {
+    fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
+        write!(f, "epoch {}", self.0)
     }
 }
 
@@ -166,7 +172,7 @@ impl NamedDisplay for ProcessId {
     }
 }
 
-/// `producer 7 in epoch 3`.
+/// Formats the identity as `producer 7 in epoch 3`.
 impl NamedDisplay for ProducerIdentity {
     fn fmt(&self, _: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         write!(f, "producer {} in epoch {}", self.id, self.epoch)
@@ -197,11 +203,11 @@ impl NamedDisplay for Vec<String> {
     }
 }
 
-/// Up to six partitions by name, more by their number.
+/// Lists up to six partitions by name. A longer list is shown as a count.
 impl NamedDisplay for Vec<TopicPartition> {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         match self.as_slice() {
-            [] => f.write_str("nothing"),
+            [] => f.write_str("no partitions"),
             few if few.len() <= 6 => {
                 f.write_str(&few.iter().map(|partition| names.partition(*partition)).collect::<Vec<_>>().join(", "))
             }
@@ -210,7 +216,7 @@ impl NamedDisplay for Vec<TopicPartition> {
     }
 }
 
-/// The words for a value that may be missing; empty without one.
+/// Formats an optional value with `words`, or returns an empty string if the value is `None`.
 pub(super) fn optional<T>(value: Option<T>, words: impl FnOnce(T) -> String) -> String {
     value.map_or_else(String::new, words)
 }
@@ -232,7 +238,19 @@ pub fn plural(noun: &str) -> String {
     }
 }
 
-/// `record 3`, or `records 3 to 7`; both offsets are included.
+/// Formats an inclusive range of offsets as `offset 3` or `offsets 3 to 7`.
 pub(super) fn records(first: Offset, last: Offset) -> String {
-    if first == last { format!("record {first}") } else { format!("records {first} to {last}") }
+    if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
+}
+
+/// Like [`records`], but the range excludes `end` and may be empty.
+pub(super) fn records_below(first: Offset, end: Offset) -> String {
+    end.previous().filter(|last| *last >= first).map_or_else(|| "no records".to_owned(), |last| records(first, last))
+}
+
+/// Formats Kafka's name for an API with an article and a noun: `a Fetch request`, `an OffsetCommit response`.
+pub(super) fn api_phrase(api: ApiKey, noun: &str) -> String {
+    let name = format!("{api:?}");
+    let article = if name.starts_with(['A', 'E', 'I', 'O', 'U']) { "an" } else { "a" };
+    format!("{article} {name} {noun}")
 }

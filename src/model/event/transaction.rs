@@ -1,6 +1,6 @@
-//! Facts of the transaction coordinators: the states of transactions.
+//! Transaction coordinator events, which track the state of each transaction.
 //!
-//! What a transaction does in a partition is among the facts of logs: its first record, and its marker.
+//! A transaction's first record and its marker in each partition are reported as log events instead.
 
 use std::fmt::{self, Formatter};
 use std::sync::Arc;
@@ -9,61 +9,62 @@ use super::ApiKey;
 use super::Names;
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
-use super::text::{NamedDisplay, counted};
+use super::text::{NamedDisplay, api_phrase, counted};
 use crate::error::ErrorCode;
 use crate::ids::{LeaderEpoch, ProducerIdentity, TopicPartition};
 use crate::time::{Duration, Timestamp};
 
-/// The name under which a producer's transactions go on after a restart (`transactional.id`).
+/// The ID that identifies a transactional producer across restarts (`transactional.id`).
 pub type TransactionalId = Arc<String>;
 
-/// The topic of the transaction coordinators' records.
+/// The internal topic in which transaction coordinators store their records.
 pub const TRANSACTIONS_TOPIC: &str = "__transaction_state";
 
 facts! {
-    /// Transactions, as their coordinator decides.
+    /// The transaction coordinator's decisions about transactions.
     "transaction" TransactionFact |event, ctx| {
-        /// A broker loaded the transactions of this partition of `__transaction_state` and coordinates them from now on.
+        /// A broker loaded the transactions in a `__transaction_state` partition and became their coordinator.
         [900] TransactionsLoaded { partition: TopicPartition, epoch: LeaderEpoch, transactions: u32 }
-            Change "coordinates the transactions of {partition}: {transactions}"
-            (transactions = counted(*transactions, "id"))
-        /// A broker no longer leads this partition and has unloaded its transactions.
+            Change "becomes the transaction coordinator for {partition} ({transactions})"
+            (transactions = counted(*transactions, "transactional ID"))
+        /// A broker lost the leadership of a `__transaction_state` partition and unloaded the transactions stored in that
+        /// partition.
         [901] TransactionsUnloaded { partition: TopicPartition }
-            Change "no longer coordinates the transactions of {partition}"
-        /// A transaction changed, and the change is committed.
+            Change "is no longer the transaction coordinator for {partition}"
+        /// A change to a transaction's state was committed to the transaction log.
         [902] TransactionChanged { id: TransactionalId, now: Arc<TransactionFacts> }
             Change "moves transaction {id} to {now}"
-        /// A coordinator aborts a transaction that was open for longer than `transaction.timeout.ms`.
+        /// A coordinator aborted a transaction that had been open for longer than `transaction.timeout.ms`.
         [903] TransactionTimedOut { id: TransactionalId, producer: ProducerIdentity }
-            Refused "aborts the transaction of {id}: transaction.timeout.ms is over"
-        /// A coordinator refused a request of a producer.
+            Refused "aborts transaction {id}, which exceeded transaction.timeout.ms"
+        /// A transaction coordinator rejected a producer's request.
         [904] TransactionRefused { id: TransactionalId, api: ApiKey, code: ErrorCode }
-            Refused "{api} of {id}: {code}"
+            Refused "rejects {request} for {id}: {code}" (request = api_phrase(*api, "request"))
             beat(!code.is_retriable())
-        /// An id that was not used for `transactional.id.expiration.ms` was forgotten.
+        /// A coordinator removed a transactional ID that had been unused for `transactional.id.expiration.ms`.
         [905] TransactionalIdExpired { id: TransactionalId }
-            Cut "forgets the transactional id {id}"
-        /// A coordinator read the newest state of a transaction from its log. An earlier coordinator may have written it and not have
-        /// learnt that it was committed.
+            Cut "expires transactional ID {id}"
+        /// A coordinator loaded a transaction's latest state from the transaction log. A previous coordinator may have written that
+        /// state without learning that the write was committed.
         [906] TransactionLoaded { id: TransactionalId, now: Arc<TransactionFacts> }
-            Change "knows transaction {id}: {now}"
+            Change "loads transaction {id} in state {now}"
     }
 }
 
-/// The state of a transaction, with Kafka's names.
+/// The state of a transaction, named as in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TransactionState {
-    /// The producer has an identity and no transaction.
+    /// The producer has a producer ID but no open transaction.
     Empty,
-    /// Partitions were added, and the end is not decided.
+    /// Partitions have been added to the transaction, and its outcome is not yet decided.
     Ongoing,
-    /// It will be committed: the markers are being written.
+    /// The transaction will be committed, and the commit markers are being written.
     PrepareCommit,
-    /// It will be aborted: the markers are being written.
+    /// The transaction will be aborted, and the abort markers are being written.
     PrepareAbort,
-    /// It is committed in every partition.
+    /// The transaction is committed in every partition.
     CompleteCommit,
-    /// It is aborted in every partition.
+    /// The transaction is aborted in every partition.
     CompleteAbort,
 }
 
@@ -77,7 +78,7 @@ tagged_enum!(TransactionState {
 });
 
 impl TransactionState {
-    /// The decision: `Some(true)` for a commit. `None` before it is made.
+    /// Returns `Some(true)` for a commit, `Some(false)` for an abort, and `None` if the outcome is not yet decided.
     #[must_use]
     pub fn is_commit(self) -> Option<bool> {
         match self {
@@ -87,29 +88,29 @@ impl TransactionState {
         }
     }
 
-    /// Whether the end is decided, and markers are missing.
+    /// Returns whether the outcome is decided but some markers have not been written yet.
     #[must_use]
     pub fn is_prepared(self) -> bool {
         matches!(self, Self::PrepareCommit | Self::PrepareAbort)
     }
 }
 
-/// A transaction after a change.
+/// The state of a transaction after a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionFacts {
     pub producer: ProducerIdentity,
     pub state: TransactionState,
-    /// The partitions in it, in order.
+    /// The partitions in the transaction, in sorted order.
     pub partitions: Vec<TopicPartition>,
-    /// After this time since `started` the coordinator aborts it.
+    /// The transaction timeout. The coordinator aborts the transaction once this much time has passed since `started`.
     pub timeout: Duration,
-    /// When the first partition was added, by the coordinator's clock.
+    /// The time at which the first partition was added, according to the coordinator's clock.
     pub started: Option<Timestamp>,
 }
 
 record_fields!(TransactionFacts { producer, state, partitions, timeout, started });
 
-/// `Ongoing with orders-0, orders-1 (producer 7, epoch 3)`.
+/// Formats the transaction as `Ongoing with orders-0, orders-1 (producer 7, epoch 3)`.
 impl NamedDisplay for TransactionFacts {
     fn fmt(&self, names: &Names, f: &mut Formatter<'_>) -> fmt::Result {
         f.write_str(self.state.text())?;

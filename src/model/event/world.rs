@@ -1,9 +1,10 @@
-//! Facts of the world itself: the run, its processes, their clocks and disks.
+//! Simulator events, which cover the run itself and its processes, clocks and disks.
 
 use std::sync::Arc;
 
 use super::canonical::{record_fields, tagged_enum};
 use super::facts::facts;
+use super::text::counted;
 use super::{EventText, Mark};
 use crate::files::FilePath;
 use crate::ids::{Incarnation, ProcessId};
@@ -12,12 +13,12 @@ use crate::time::Duration;
 facts! {
     /// Processes, clocks, disks and the run itself.
     "world" WorldFact |event, ctx| {
-        /// A run begins, with what is needed to repeat it.
+        /// A run started. The event contains everything that is needed to reproduce the run.
         [700] RunStarted { run: Arc<RunFacts> }
-            Change "run of {scenario} begins, seed 0x{seed:X}" (scenario = run.scenario.as_str(), seed = run.seed)
-        /// The run is over. A trace without this event is truncated.
+            Change "the run of {scenario} begins with seed 0x{seed:X}" (scenario = run.scenario.as_str(), seed = run.seed)
+        /// A run ended. A trace without this event is incomplete.
         [701] RunEnded { turns: u64 }
-            Change "the run ends after {turns} turns"
+            Change "the run ends"
         /// A process started.
         [702] ProcessStarted { incarnation: Incarnation }
             = start_text(*incarnation)
@@ -25,52 +26,52 @@ facts! {
         /// A process crashed.
         [703] ProcessCrashed { incarnation: Incarnation, kind: CrashKind }
             Crash "{kind}"
-        /// A process was paused: its inputs wait and its deadlines pass.
+        /// A process was paused. While the process is paused, its inputs are queued and its deadlines can pass.
         [704] ProcessPaused {}
             Fault "is paused"
-        /// A paused process runs again.
+        /// A paused process resumed.
         [705] ProcessResumed {}
             Back "resumes"
-        /// A process ended itself because of an error.
+        /// A process terminated itself because of an error.
         [706] ProcessHalted { incarnation: Incarnation, why: Arc<String> }
             Crash "halts: {why}" (why = ctx.names.message(why))
-        /// A process's clocks have this drift from here on, and its wall clock this offset from true time.
+        /// A process's clocks were configured with a drift rate, and its wall clock was offset from the true time.
         [707] ClockSet { offset_us: i64, drift_ppm: i32 }
-            Clock "clock drift {drift_ppm:+} ppm, wall clock off by {offset}" (offset = signed(*offset_us))
+            Clock "has a clock drift of {drift_ppm:+} ppm and a wall clock offset of {offset}" (offset = signed(*offset_us))
             beat(*offset_us != 0 || *drift_ppm != 0)
         /// A process's wall clock jumped.
         [708] ClockJumped { by_us: i64 }
-            Clock "wall clock jumps by {jump}" (jump = signed(*by_us))
-        /// A disk lost unsynced bytes of a file: all of them if its directory entry was not synced.
+            Clock "sees its wall clock jump by {jump}" (jump = signed(*by_us))
+        /// A disk lost unsynced bytes of a file. The whole file is lost if its directory entry was not synced.
         [709] DiskLost { file: FilePath, bytes: u64 }
-            Lost "its disk lost {bytes} unsynced bytes of {file}"
-        /// A server's disk was replaced by an empty one.
+            Lost "loses {bytes} of {file}" (bytes = counted(*bytes, "unsynced byte"))
+        /// A server's disk was replaced with an empty disk.
         [710] DiskReplaced { bytes: u64 }
-            Lost "its disk was replaced: {bytes} bytes are gone"
-        /// An assertion of the program failed: the run ends here.
+            Lost "loses {bytes} when its disk is replaced" (bytes = counted(*bytes, "byte"))
+        /// An internal assertion failed, which ends the run.
         [711] AssertionFailed { message: Arc<String> }
-            Crash "assertion failed: {message}" (message = ctx.names.message(message))
-        /// A byte of a file changed on the disk.
+            Crash "fails an assertion: {message}" (message = ctx.names.message(message))
+        /// A byte in a file was corrupted on disk.
         [712] DiskCorrupted { file: FilePath, at: u64 }
-            Lost "its disk corrupts {file} at byte {at}"
-        /// A disk call failed, stalled, or did something else than it reported.
+            Lost "suffers disk corruption at byte {at} of {file}"
+        /// A disk operation failed, stalled or reported a false result.
         [713] DiskFaulted { file: FilePath, fault: DiskFault }
-            Fault "its disk {fault} {file}"
+            Fault "{fault} {file}"
         /// A process completed its controlled shutdown.
         [714] ProcessStopped { incarnation: Incarnation }
-            Change "has shut down cleanly"
-        /// A process got a request to shut down (SIGTERM).
+            Change "shuts down cleanly"
+        /// A process received a shutdown request (SIGTERM).
         [715] ShutdownRequested {}
             Change "receives SIGTERM"
-        /// The certificate of a server or a user has reached its end. Connections that exist are not concerned.
-        [716] CertificateExpired { holder: Arc<String> } Clock "the certificate of {holder} expires"
-        /// A server or a user has a new certificate, which is valid from now on.
-        [717] CertificateRenewed { holder: Arc<String> } Back "{holder} has a new certificate"
+        /// The certificate of a server or a user expired. Existing connections are not affected.
+        [716] CertificateExpired { holder: Arc<String> } = expiry_text(event.process, holder)
+        /// A server or a user received a new certificate, which is valid immediately.
+        [717] CertificateRenewed { holder: Arc<String> } Back "the certificate of {holder} is renewed"
     }
 }
 
 impl WorldFact {
-    /// Whether the process has ended, whatever ended it.
+    /// Returns whether the event ends a process, for any reason.
     #[must_use]
     pub fn is_end_of_process(&self) -> bool {
         matches!(self, Self::ProcessCrashed { .. } | Self::ProcessHalted { .. } | Self::ProcessStopped { .. })
@@ -79,9 +80,17 @@ impl WorldFact {
 
 fn start_text(incarnation: Incarnation) -> EventText {
     if incarnation.0 > 1 {
-        EventText::new(Mark::Back, format!("restarts, incarnation {incarnation}"))
+        EventText::new(Mark::Back, format!("restarts (incarnation {})", incarnation.0))
     } else {
         EventText::new(Mark::Change, "starts")
+    }
+}
+
+fn expiry_text(process: ProcessId, holder: &str) -> EventText {
+    if process == ProcessId::World {
+        EventText::new(Mark::Clock, format!("the certificate of {holder} expires"))
+    } else {
+        EventText::new(Mark::Clock, "now has an expired certificate")
     }
 }
 
@@ -90,14 +99,14 @@ fn signed(us: i64) -> String {
     format!("{sign}{}", Duration(us.unsigned_abs()))
 }
 
-/// What is lost with a process.
+/// The kind of a crash, which determines what data is lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CrashKind {
-    /// Memory only: all written bytes survive.
+    /// Only the process's memory is lost, and all written bytes survive.
     Process,
-    /// Also unsynced bytes and directory entries.
+    /// A power failure, which also loses unsynced bytes and directory entries.
     Power,
-    /// Also the disk.
+    /// The process's memory and its entire disk are lost.
     DiskReplaced,
 }
 
@@ -107,41 +116,41 @@ tagged_enum!(CrashKind {
     2 DiskReplaced "crashes and loses its disk",
 });
 
-/// How a disk fails a call.
+/// The way in which a disk operation fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum DiskFault {
-    /// A write failed; a first part of it may be on the disk.
+    /// A write failed, although a prefix of the data may have reached the disk.
     WriteFailed,
     ReadFailed,
-    /// A sync failed, and the unsynced pages are gone from the cache, as after a real fsync error.
+    /// A sync failed and the unsynced pages were evicted from the page cache, as happens after a real fsync error.
     SyncFailed,
-    /// A sync reported success and did nothing.
+    /// A sync reported success without writing anything to disk.
     SyncLied,
-    /// A read returned fewer bytes than the file has.
+    /// A read returned fewer bytes than were available in the file.
     ShortRead,
-    /// A read returned flipped bits.
+    /// A read returned data with flipped bits.
     BitRot,
-    /// A write went to another place.
+    /// A write went to the wrong location.
     MisdirectedWrite,
-    /// No space left.
+    /// The disk has no space left.
     Full,
-    /// The call took much longer than usual.
+    /// The operation took much longer than usual.
     Stalled,
 }
 
 tagged_enum!(DiskFault {
-    0 WriteFailed "fails to write",
-    1 ReadFailed "fails to read",
-    2 SyncFailed "fails to sync",
-    3 SyncLied "falsely reports a sync of",
-    4 ShortRead "returns too few bytes of",
-    5 BitRot "flips bits in",
-    6 MisdirectedWrite "misplaces a write to",
-    7 Full "is full for",
-    8 Stalled "stalls on",
+    0 WriteFailed "gets a disk error while writing",
+    1 ReadFailed "gets a disk error while reading",
+    2 SyncFailed "gets a disk error while syncing",
+    3 SyncLied "gets a false report of success while syncing",
+    4 ShortRead "gets a short read from",
+    5 BitRot "reads flipped bits from",
+    6 MisdirectedWrite "suffers a misdirected write to",
+    7 Full "runs out of disk space while writing",
+    8 Stalled "waits for a stalled disk while accessing",
 });
 
-/// What is needed to repeat a run and to read its trace.
+/// The information needed to reproduce a run and to read its trace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunFacts {
     /// The version of the trace format.
@@ -150,16 +159,16 @@ pub struct RunFacts {
     pub version: String,
     /// The scenario's name.
     pub scenario: String,
-    /// The scenario's text, with the settings of the command line in it.
+    /// The scenario's text, with the command-line settings applied.
     pub text: String,
     pub seed: u64,
-    /// The settings of the command line, as `key=value`.
+    /// The command-line settings, as key-value pairs.
     pub settings: Vec<(String, String)>,
-    /// The pinned choices, as written.
+    /// The pinned random choices, as the user wrote them.
     pub pins: Vec<String>,
     /// Every process and its name.
     pub processes: Vec<(ProcessId, String)>,
-    /// The scenario's faults, one line each.
+    /// The scenario's faults, with one line of text for each fault.
     pub faults: Vec<String>,
 }
 
