@@ -1,9 +1,10 @@
-//! `tribunal check`: checks a saved trace, with the same code as a live run, or a history in Jepsen's form.
+//! `tribunal check` checks a saved trace with the same code as a live run, or checks a history in Jepsen's format.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use tribunal::check::{Checks, Status};
+use tribunal::event::counted;
 use tribunal::history::JudgeOptions;
 use tribunal::trial;
 
@@ -11,15 +12,16 @@ use super::problem::Problem;
 use super::source;
 use super::{ExitVerdict, history, json, output};
 
-/// Check a saved trace, or a history of Jepsen's tests of Kafka.
+/// Check a saved trace or a history from Jepsen's Kafka tests.
 #[derive(Args, Debug)]
 pub(crate) struct CheckTrace {
-    /// The trace file. A file that ends in `.edn` is a history, of any Kafka.
+    /// The trace file. A file whose name ends in `.edn` is read as a Jepsen history, which may come from any Kafka cluster.
     trace: PathBuf,
-    /// One JSON object instead of text.
+    /// Print the result as a JSON object.
     #[arg(long)]
     json: bool,
-    /// For a history: take the order of a partition's records for a dependency of their writers (Jepsen's `:ww-deps`).
+    /// When checking a history, infer write-write dependencies from the order of the records in each partition (Jepsen's
+    /// `:ww-deps`).
     #[arg(long)]
     ww_deps: bool,
 }
@@ -30,7 +32,7 @@ impl CheckTrace {
             return history::check(&self.trace, JudgeOptions { write_order: self.ww_deps }, self.json);
         }
         if self.ww_deps {
-            return Err(Problem::with_help("--ww-deps is for histories", "the name of a history ends in .edn"));
+            return Err(Problem::with_help("--ww-deps applies only to Jepsen histories", "the name of a history file must end in .edn"));
         }
         let trace = source::read_trace(&self.trace)?;
         let scenario = source::scenario_of(&trace)?;
@@ -50,20 +52,21 @@ impl CheckTrace {
         } else {
             for check in &results {
                 let at = check.step.map(|step| format!(" at step {}", step.0)).unwrap_or_default();
-                output::line(&format!("{:<13} {}{at} {}", check.status.word(), check.name, check.detail))?;
+                output::line(&format!("{:<14} {}{at} {}", check.status.label(), check.name, check.detail))?;
             }
             for miscount in trial::miscounts(&scenario, &counts) {
-                output::line(&format!("{:<13} counts {miscount}", Status::Violated.word()))?;
+                output::line(&format!("{:<14} counts {miscount}", Status::Violated.label()))?;
             }
             let violated = results.iter().filter(|check| check.status == Status::Violated).count();
             let judged = match met {
-                Some(true) => "met",
-                Some(false) => "NOT MET",
-                None => "unjudged",
+                Some(true) => "PASSED",
+                Some(false) => "FAILED",
+                None => "NO VERDICT",
             };
             output::line(&account.to_string())?;
             let lost = trial::verdict::lost_records(&account).map(|lost| format!("; {lost}")).unwrap_or_default();
-            output::line(&format!("{judged}: {violated} violated, {} events of {}{lost}", trace.events.len(), scenario.name))?;
+            let (violated, events) = (counted(violated, "check"), counted(trace.events.len(), "event"));
+            output::line(&format!("{judged}: {} violated {violated} in {events}{lost}", scenario.name))?;
         }
         Ok(if met == Some(false) { ExitVerdict::NotMet } else { ExitVerdict::Met })
     }

@@ -1,4 +1,4 @@
-//! `tribunal diff`: prints the first event in which two traces differ.
+//! `tribunal diff` prints the first event at which two traces differ.
 
 use std::path::PathBuf;
 
@@ -10,11 +10,12 @@ use super::problem::Problem;
 use super::source;
 use super::{ExitVerdict, output};
 
-/// Print the first event in which two traces differ.
+/// Print the first event at which two traces differ.
 #[derive(Args, Debug)]
 pub(crate) struct Diff {
-    /// One trace file.
+    /// The first trace file.
     left: PathBuf,
+    /// The second trace file.
     right: PathBuf,
 }
 
@@ -26,22 +27,22 @@ impl Diff {
     }
 }
 
-/// Prints the differences between the inputs of the runs, and the first event that differs.
+/// Prints the differences between the inputs of the two runs, followed by the first event that differs.
 pub(crate) fn print(left: &Trace, right: &Trace) -> Result<ExitVerdict, Problem> {
     let inputs = differing_inputs(left, right);
     for input in &inputs {
         output::line(input)?;
     }
-    // The first event has the inputs, which are compared above.
+    // Skip the first event, which contains the inputs that were compared above.
     let Some(difference) = diff::first_difference(after_first(left), after_first(right)) else {
-        output::line(&format!("the same {} events", left.events.len()))?;
+        output::line(&format!("both traces contain the same {} events", left.events.len()))?;
         return Ok(if inputs.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet });
     };
-    output::line(&format!("equal up to step {}, then:", difference.step.0))?;
+    output::line(&format!("the traces first differ at step {}:", difference.step.0))?;
     for (name, trace, event) in [("left ", left, difference.left), ("right", right, difference.right)] {
         match event {
             Some(event) => output::line(&format!("  {name} {}", line(event, &trace.names(), &trace.events).trim()))?,
-            None => output::line(&format!("  {name} ended"))?,
+            None => output::line(&format!("  {name} (end of trace)"))?,
         }
     }
     Ok(ExitVerdict::NotMet)

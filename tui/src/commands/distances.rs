@@ -1,4 +1,4 @@
-//! What the distances between regions cost in a run: how long writes take, and where readers get their records.
+//! Measures the cost of the latency between regions: how long writes take, and which regions consumers fetch from.
 
 use std::collections::BTreeMap;
 
@@ -13,27 +13,27 @@ use tribunal::trace::{Names, Trace};
 pub(crate) struct DistanceCosts<'s> {
     geography: &'s Geography,
     names: Names,
-    /// By producer and the region of the leader.
+    /// The writes, keyed by the producer and the leader's region.
     writes: BTreeMap<(ProcessId, &'s str), Writes>,
     reads: BTreeMap<ProcessId, Reads<'s>>,
 }
 
 struct Writes {
     acks: Acks,
-    /// From `send` to its acknowledgement.
+    /// The time from each `send` call to its acknowledgment.
     times: Vec<Duration>,
 }
 
 #[derive(Default)]
 struct Reads<'s> {
-    /// The batches that it was sent, by the region of the broker.
+    /// The number of batches sent to the consumer, keyed by the broker's region.
     batches: BTreeMap<&'s str, u64>,
-    /// From `send` to the poll that returned the record.
+    /// The time from each `send` call to the poll that returned the record.
     ages: Vec<Duration>,
 }
 
 impl<'s> DistanceCosts<'s> {
-    /// `None` without regions.
+    /// Measures the costs in `trace`. Returns `None` if there is no trace or the scenario has no regions.
     pub(crate) fn of(geography: &'s Geography, trace: Option<&Trace>) -> Option<Self> {
         let trace = trace.filter(|_| !geography.regions.is_empty())?;
         let mut costs = Self { geography, names: trace.names(), writes: BTreeMap::new(), reads: BTreeMap::new() };
@@ -50,7 +50,7 @@ impl<'s> DistanceCosts<'s> {
                     open.insert((event.process, *send), event.at);
                     sent.insert(record.digest, event.at);
                 }
-                // With acks=0 no broker answers, and the distance costs the producer nothing.
+                // With acks=0, the broker sends no response, so the distance does not delay the producer.
                 Fact::Client(ClientFact::SendAcknowledged { send, acks, by: Some(leader), .. }) => {
                     let Some(began) = open.remove(&(event.process, *send)) else { continue };
                     let key = (event.process, self.place(ProcessId::Broker(*leader)));
@@ -83,17 +83,18 @@ impl<'s> DistanceCosts<'s> {
         region.machines.iter().map(|machine| self.names.process(*machine).into_owned()).collect()
     }
 
-    /// A line for each region.
+    /// Returns a table with one line for each region.
     pub(crate) fn regions_text(&self) -> String {
         let width = self.geography.regions.iter().map(|region| region.name.len()).max().unwrap_or(0);
         let rows = self.geography.regions.iter().map(|region| {
             let distances = region.distances.iter().map(|(other, distance)| format!(" · {} to {other}", millis(*distance)));
             format!("\n  {:<width$}  {}{}", region.name, self.machines(region).join(" "), distances.collect::<String>())
         });
-        format!("regions, with their round trips{}", rows.collect::<String>())
+        format!("Regions and round-trip times{}", rows.collect::<String>())
     }
 
-    /// A line for each producer and region of its leaders, and for each consumer. Empty without any.
+    /// Returns one line for each combination of producer and leader region, and one line for each consumer. Returns an empty string
+    /// if nothing was written or read.
     pub(crate) fn costs_text(&self) -> String {
         let client = |process: &ProcessId| format!("{} in {}", self.names.process(*process), self.place(*process));
         let writes = self.writes.iter().map(|((producer, leader), Writes { acks, times })| {
@@ -104,16 +105,16 @@ impl<'s> DistanceCosts<'s> {
             let all: u64 = batches.values().sum();
             let share = |(region, part): (&&str, &u64)| match batches.len() {
                 1 => (*region).to_owned(),
-                _ => format!("{region} ({} %)", (part * 100 + all / 2) / all),
+                _ => format!("{region} ({}%)", (part * 100 + all / 2) / all),
             };
             let from = batches.iter().map(share).collect::<Vec<_>>().join(" and ");
-            format!("\n  {} reads from {from}, {} after the send", client(consumer), millis(median(ages)))
+            format!("\n  {} reads from {from} with an end-to-end latency of {}", client(consumer), millis(median(ages)))
         });
         let rows: String = writes.chain(reads).collect();
-        if rows.is_empty() { rows } else { format!("what the distance costs (medians){rows}") }
+        if rows.is_empty() { rows } else { format!("Median latencies{rows}") }
     }
 
-    /// The same for programs, which depend on its keys.
+    /// Returns the regions and the costs as JSON. Other programs depend on the keys.
     pub(crate) fn json(&self) -> Value {
         let regions = self.geography.regions.iter().map(|region| {
             let distances: BTreeMap<&String, u64> = region.distances.iter().map(|(other, distance)| (other, distance.0)).collect();
@@ -146,7 +147,7 @@ fn median(sorted: &[Duration]) -> Duration {
     sorted.get(sorted.len() / 2).copied().unwrap_or_default()
 }
 
-/// `71 ms`, `0.4 ms`.
+/// Formats a duration in milliseconds, such as `71 ms` or `0.4 ms`.
 fn millis(Duration(us): Duration) -> String {
     if us < 9_950 { format!("{}.{} ms", (us + 50) / 1_000, (us + 50) / 100 % 10) } else { format!("{} ms", (us + 500) / 1_000) }
 }

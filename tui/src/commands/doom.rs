@@ -1,4 +1,5 @@
-//! `tribunal explain --doom`: how often a run still fails with other luck, from moments along its way.
+//! `tribunal explain --doom` finds the point of no return of a failure. It continues the run from several points in time with
+//! different random choices, and counts the continuations that still fail.
 
 use tribunal::check::Checks;
 use tribunal::trace::line::line;
@@ -10,19 +11,19 @@ use super::source::RecordedRun;
 use super::{ExitVerdict, output};
 
 const FUTURES: u64 = 20;
-/// The width of a bar for all futures.
+/// The width of the bar when every continuation fails.
 const BAR: u64 = 40;
-/// How many of the deciding events are printed.
+/// The maximum number of events printed for the point of no return.
 const EVENTS: usize = 6;
 
-/// An empty name stands for the first violated check.
+/// Prints the analysis for the check `name`, or for the first violated check if `name` is empty.
 pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, Problem> {
     let (scenario, trace) = (&recorded.scenario, &recorded.trace);
     let seed = trace.run().map_or(scenario.seed, |run| run.seed);
     let mut checks = Checks::new(scenario.drawn(seed).promises());
     trace.events.iter().for_each(|event| checks.observe(event));
     let mut violated: Vec<_> = checks.finish().into_iter().filter(|check| check.status == Status::Violated).collect();
-    // What fails a run comes before what its settings do not promise.
+    // Checks that fail the run come before checks that the run's settings do not guarantee.
     violated.sort_by_key(|check| !check.decides);
     let named = violated.iter().find(|check| name.is_empty() || check.name == name);
     let Some(check) = named.map(|check| check.name) else {
@@ -30,23 +31,24 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
         let message = format!("this run does not violate {}", if name.is_empty() { "any check" } else { name });
         return Err(match known.as_slice() {
             [] => Problem::new(message),
-            known => Problem::with_help(message, format!("it violates {}", known.join(", "))),
+            known => Problem::with_help(message, format!("the run violates {}", known.join(", "))),
         });
     };
     let Some(Doom { futures, moments, decided }) = doom(scenario, seed, check, FUTURES) else {
         return Err(Problem::new(
-            "the scenario of this trace does not repeat it: a program took part, or another version wrote it",
+            "the trace cannot be reproduced from its scenario: either an external client took part, or a different \
+             version of Tribunal wrote it",
         ));
     };
-    output::line(&format!("{check}: how many of {futures} futures with other luck violate it, too"))?;
+    output::line(&format!("{check}: violations in {futures} reruns from each point in time, with different random choices"))?;
     for moment in moments {
         let bar = "█".repeat(usize::try_from(moment.failing * BAR / futures).unwrap_or(0));
         output::line(&format!("{:>10}  {:>3}  {bar}", moment.at.to_string(), moment.failing))?;
     }
     let Some((from, to)) = decided else {
-        return output::line("it was never open: the scenario decides it, and not luck").map(|()| ExitVerdict::Met);
+        return output::line("The violation was inevitable from the start: the scenario causes it regardless of the random choices.").map(|()| ExitVerdict::Met);
     };
-    output::line("\ndecided here:")?;
+    output::line("\nThe violation became inevitable here:")?;
     let names = trace.names();
     let within = trace.events.iter().filter(|event| (from..=to.max(Step(from.0 + 1))).contains(&event.step));
     let (beats, others): (Vec<_>, Vec<_>) = within.partition(|event| event.is_beat());

@@ -1,9 +1,10 @@
-//! `tribunal dump`: prints the files on a server's disk at some step, as `kafka-dump-log.sh` does.
+//! `tribunal dump` prints the files on a server's disk at a given step, like `kafka-dump-log.sh`.
 //!
-//! The scenario runs again, up to the end of the turn that has the step. A process that is down also has a disk.
+//! The command reruns the scenario until the end of the simulator turn that contains the step. The disk of a stopped process can
+//! also be dumped.
 //!
-//! Kafka differs: its tool prints single files. This command prints the whole folder of a log, the checkpoints, and which bytes are
-//! not synced, which a tool outside the simulation cannot know.
+//! Kafka differs: `kafka-dump-log.sh` prints individual files. This command prints the entire directory of a log and the
+//! checkpoints. It also shows which bytes have not been synced, which a tool outside the simulation cannot know.
 
 use clap::Args;
 use tribunal::ids::{PartitionIndex, ProcessId, Step, TopicPartition};
@@ -18,20 +19,22 @@ use super::problem::Problem;
 use super::source::{self, RecordedRun, ScenarioOptions};
 use super::{ExitVerdict, output};
 
-/// Print the files on a server's disk at some step: segments, batches, indexes, checkpoints.
+/// Print the segments, batches, indexes and checkpoints on a server's disk at a given step.
 #[derive(Args, Debug)]
 pub(crate) struct Dump {
     #[command(flatten)]
     options: ScenarioOptions,
-    /// A step (`412`) or a time (`1.284s`); the disk is read at the end of its turn.
+    /// The step (`412`) or time (`1.284s`) at which to read the disk. The dump shows the disk after the process has finished
+    /// handling the input of that step.
     #[arg(long, value_name = "STEP|TIME")]
     at: String,
-    /// A log and a server: `orders-0@b2`, `__cluster_metadata-0@k1`; `b2` alone lists all files.
+    /// The log and the server, such as `orders-0@b2` or `__cluster_metadata-0@k1`. A server name alone, such as `b2`, lists all of
+    /// its files.
     #[arg(long, value_name = "LOG@SERVER")]
     log: String,
 }
 
-/// A server at some step.
+/// The state of a server at a given step.
 struct ServerState {
     world: World,
     server: ProcessId,
@@ -59,7 +62,7 @@ impl Dump {
         output::print(&text)
     }
 
-    /// The names of the log, if there is one, and of the server.
+    /// Splits the `--log` argument into an optional log name and a server name.
     fn target(&self) -> (Option<&str>, &str) {
         match self.log.split_once('@') {
             Some((log, server)) => (Some(log), server),
@@ -75,14 +78,14 @@ impl Dump {
             .map(|partition| found.names.partition(partition))
             .collect();
         let help = match there.as_slice() {
-            [] => "its disk is empty".to_owned(),
-            there => format!("there are: {}", there.join(", ")),
+            [] => "the server's disk is empty".to_owned(),
+            there => format!("available logs: {}", there.join(", ")),
         };
         let missing = |why: String| Problem::with_help(why, help.clone());
         let partition = partition_named(log, &found.names);
-        let partition = partition.ok_or_else(|| missing(format!("at step {} there is no partition `{log}`", found.step.0)))?;
+        let partition = partition.ok_or_else(|| missing(format!("at step {}, partition `{log}` does not exist", found.step.0)))?;
         let server = found.names.process(found.server).into_owned();
-        dump::dump_log(partition, disk).ok_or_else(|| missing(format!("at step {} {server} has no log of {log}", found.step.0)))
+        dump::dump_log(partition, disk).ok_or_else(|| missing(format!("at step {}, {server} has no log for {log}", found.step.0)))
     }
 }
 
@@ -105,20 +108,20 @@ impl ServerState {
     }
 }
 
-/// Runs a scenario to the end of the turn that has a step. Says so if that is another run than the recorded one.
+/// Runs the scenario until the end of the turn that contains `step`. Prints a note if the run diverges from the recorded run.
 fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
     let mut world = World::new(&recorded.scenario, seed, &[], true);
     let mut difference = None;
     while world.next_step() <= step {
         let Some(mut turn) = world.begin() else { break };
-        // The world itself may emit events between two turns.
+        // The simulator itself may emit events between two turns.
         if world.next_step() > step {
             break;
         }
         world.step(&mut turn);
         world.end(turn);
         world.drain(&mut |event, _| {
-            // The first event has the text of the scenario, which may have grown since.
+            // Ignore the first event, because it contains the scenario text, which may have been extended since the run started.
             if difference.is_none() && event.step > Step(0) && recorded.trace.event(event.step) != Some(event) {
                 difference = Some(event.step);
             }
@@ -126,31 +129,32 @@ fn world_at(recorded: &RecordedRun, seed: u64, step: Step) -> World {
     }
     if let Some(step) = difference {
         eprintln!(
-            "note: the scenario alone gives another run from step {} on, and this is its disk; requests of applications are not in it",
+            "note: this dump comes from a rerun of the scenario without the requests of external clients, which differs \
+             from the recorded run from step {} onward",
             step.0
         );
     }
     world
 }
 
-/// Errors: there is no such process, or it has no disk.
+/// Looks up a server by name. Returns an error if no such process exists or if the process has no disk.
 fn server_named(name: &str, names: &Names) -> Result<ProcessId, Problem> {
     let is_server = |id: ProcessId| matches!(id, ProcessId::Broker(_) | ProcessId::Controller(_));
     let servers: Vec<_> = names.processes().filter(|(id, _)| is_server(*id)).map(|(_, name)| name).collect();
-    let help = format!("there are: {}", servers.join(", "));
+    let help = format!("available servers: {}", servers.join(", "));
     match names.processes().find(|(_, known)| *known == name) {
         Some((id, _)) if is_server(id) => Ok(id),
-        Some(_) => Err(Problem::with_help(format!("`{name}` has no disk: only servers have one"), help)),
+        Some(_) => Err(Problem::with_help(format!("`{name}` has no disk: only brokers and controllers have disks"), help)),
         None if partition_named(name, names).is_some() => {
             let server = servers.first().copied().unwrap_or("b1");
-            let help = format!("add the server whose copy you mean: `{name}@{server}`; {help}");
+            let help = format!("add the server that hosts the replica, as in `{name}@{server}`; {help}");
             Err(Problem::with_help(format!("`{name}` is a partition, not a server"), help))
         }
-        None => Err(Problem::with_help(format!("there is no server `{name}`"), help)),
+        None => Err(Problem::with_help(format!("unknown server `{name}`"), help)),
     }
 }
 
-/// Reads `orders-0` or `__cluster_metadata-0`.
+/// Parses a partition name such as `orders-0` or `__cluster_metadata-0`.
 fn partition_named(log: &str, names: &Names) -> Option<TopicPartition> {
     if log == TopicPartition::METADATA.to_string() {
         return Some(TopicPartition::METADATA);

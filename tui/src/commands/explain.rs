@@ -1,4 +1,4 @@
-//! `tribunal explain`: prints the chain of causes of a step, or the life of a record, computed from the trace.
+//! `tribunal explain` prints the causal chain of a step or the history of a record. Both are computed from the trace.
 
 use clap::Args;
 use tribunal::event::{ClientFact, Event, Fact, TransactionCall, TransactionFact};
@@ -11,30 +11,32 @@ use super::problem::Problem;
 use super::source::{self, ScenarioOptions};
 use super::{ExitVerdict, doom, output};
 
-/// Print the chain of causes of a step with source lines, or the life of a record.
+/// Print the causal chain of a step with source locations, or the history of a record.
 #[derive(Args, Debug)]
 #[command(group(clap::ArgGroup::new("subject").required(true).args(["step", "follow", "doom"])))]
 pub(crate) struct Explain {
     #[command(flatten)]
     options: ScenarioOptions,
-    /// A step (`412`) or a time (`1.284s`).
+    /// The step (`412`) or time (`1.284s`) to explain.
     #[arg(long, value_name = "STEP|TIME")]
     step: Option<String>,
-    /// A record, by its place (`orders-0@1`) or its key (`key=E`): prints what happens to it, from its producer to its end.
+    /// Print the complete history of a record, starting at its producer. Identify the record by its offset (`orders-0@1`) or its
+    /// key (`key=E`).
     #[arg(long, value_name = "RECORD")]
     follow: Option<String>,
-    /// When was the failure inevitable? Tries futures with other luck from moments along the run. CHECK: default the first violated one.
+    /// Find the point at which a violation became inevitable, by continuing the run from several points in time with different
+    /// random choices. CHECK defaults to the first violated check.
     #[arg(long, value_name = "CHECK", num_args = 0..=1, default_missing_value = "")]
     doom: Option<String>,
-    /// The whole chain, not only its first 16 events.
+    /// Print the entire chain instead of its first 16 events.
     #[arg(long)]
     all: bool,
 }
 
-/// The shortest pause between two events that is printed. A time-out is the cause of what follows such a pause.
+/// The shortest gap between two events that is printed. An event that follows such a gap was caused by a timeout.
 const PAUSE_MIN: Duration = Duration::from_millis(100);
 
-/// How many events are printed without `--all`. A longer chain usually consists of heartbeats.
+/// The maximum number of events printed without `--all`. A longer chain usually consists of heartbeats.
 const EVENTS_MAX: usize = 16;
 
 impl Explain {
@@ -46,7 +48,7 @@ impl Explain {
         match (&self.step, &self.follow) {
             (_, Some(record)) => follow(&recorded.trace, record),
             (Some(step), None) => self.print_causes(&recorded.trace, step),
-            (None, None) => unreachable!("the command line has one of the three"),
+            (None, None) => unreachable!("clap requires one of --step, --follow and --doom"),
         }
     }
 
@@ -60,7 +62,7 @@ impl Explain {
             let Some(event) = trace.event(earlier) else { continue };
             let passed = later.map_or(Duration::ZERO, |later: Instant| later.since(event.at));
             if passed >= PAUSE_MIN {
-                output::line(&format!("{:>8}  … {} pass …", "", Duration::from_millis(passed.as_millis())))?;
+                output::line(&format!("{:>8}  … {} earlier …", "", Duration::from_millis(passed.as_millis())))?;
             }
             later = Some(event.at);
             let because = if depth == 0 { "" } else { "because " };
@@ -75,14 +77,14 @@ impl Explain {
             }
         }
         if let Some(first) = chain.last().filter(|_| shown < chain.len()) {
-            output::line(&format!("{:>8}and {} earlier causes, back to {first}: --all prints them", "", chain.len() - shown))?;
+            output::line(&format!("{:>8}and {} more, back to {first} (--all prints the entire chain)", "", chain.len() - shown))?;
         }
         Ok(ExitVerdict::Met)
     }
 }
 
-/// The time-out that ended the transaction of a call that fails. No message leads from one to the other: the producer learns of it when it
-/// asks for something else.
+/// Returns the step of the transaction timeout that caused a transactional call to fail. No message links the two events, because
+/// the producer only discovers the timeout through a later request.
 fn time_out_behind(trace: &Trace, event: &Event) -> Option<Step> {
     let Fact::Client(ClientFact::TransactionReturned { id, code: Some(_), .. }) = &event.fact else { return None };
     let earlier = trace.events.iter().rev().skip_while(|earlier| earlier.step >= event.step);
@@ -91,7 +93,7 @@ fn time_out_behind(trace: &Trace, event: &Event) -> Option<Step> {
             Fact::Transaction(TransactionFact::TransactionTimedOut { id: timed_out, .. }) if timed_out == id => {
                 return Some(earlier.step);
             }
-            // What ended before this transaction began has nothing to do with it.
+            // Timeouts that occurred before this transaction began are unrelated.
             Fact::Client(ClientFact::TransactionReturned { id: other, call: TransactionCall::Begin, .. }) if other == id => {
                 return None;
             }
@@ -101,7 +103,8 @@ fn time_out_behind(trace: &Trace, event: &Event) -> Option<Step> {
     None
 }
 
-/// Prints the life of each record that the text names: an offset can be written again after a truncation, and a key can return.
+/// Prints the history of each record that matches `text`. Several records can match, because an offset can be reused after a
+/// truncation and a key can be written more than once.
 fn follow(trace: &Trace, text: &str) -> Result<ExitVerdict, Problem> {
     let names = trace.names();
     let records = source::records(trace, &names, text)?;

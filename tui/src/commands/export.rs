@@ -1,5 +1,5 @@
-//! `tribunal export`: writes a part of a run as a recording of a terminal, a moving picture or a trace for Perfetto, or one frame as text or a
-//! picture.
+//! `tribunal export` writes part of a run as a terminal recording, an animation or a Perfetto trace. It can also write a single
+//! frame as text or as an image.
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -19,33 +19,35 @@ use super::problem::Problem;
 use super::source::{self, ScenarioOptions};
 use super::watch::{self, ColourChoice, ViewChoice};
 
-/// A longer recording would run for hours.
+/// The maximum number of frames in a recording. A longer recording would play for hours.
 const BEATS_MAX: usize = 2_000;
 
-/// Write a part of a run as a recording for asciinema's players, as a moving picture or for Perfetto, or one frame as a picture or text.
+/// Export part of a run as an asciinema recording, an animation or a Perfetto trace, or export a single frame as an image or text.
 #[derive(Args, Debug)]
 pub(crate) struct Export {
     #[command(flatten)]
     options: ScenarioOptions,
+    /// The output format.
     #[arg(long, value_enum, default_value_t = ExportForm::Cast)]
     format: ExportForm,
-    /// A moving picture for everybody, without the screen: records move between a shop, the machines and a warehouse, with a sentence for
-    /// each step. Follows a record that is lost, aborted, skipped, repeated or slow, else one of the first.
+    /// Export an animation for a general audience instead of the terminal UI. Records move between a shop, the brokers and a
+    /// warehouse, and each step has a caption. The animation follows a record that is lost, aborted, skipped, duplicated or slow,
+    /// or otherwise one of the first records.
     #[arg(long, conflicts_with_all = ["format", "from", "to", "only", "seconds", "view", "size", "ascii", "color"])]
     scene: bool,
-    /// The record that the picture follows, such as `orders-0@1`.
+    /// The record that the animation follows, such as `orders-0@1`.
     #[arg(long, value_name = "TOPIC-N@OFFSET", requires = "scene")]
     record: Option<String>,
-    /// The first step: a step (`412`) or a time (`1.204s`). Default: just before the first record or fault.
+    /// The step (`412`) or time (`1.204s`) at which to start. Defaults to just before the first record or fault.
     #[arg(long, value_name = "STEP|TIME")]
     from: Option<String>,
-    /// The last step of a recording; default: the end of the run. A picture with it moves.
+    /// The step or time at which to stop. Defaults to the end of the run. With `--format svg`, this option produces an animation.
     #[arg(long, value_name = "STEP|TIME")]
     to: Option<String>,
-    /// Show only these steps, each as for `--from`: `1.19s,1.284s,1122`.
+    /// Export only these steps or times, such as `1.19s,1.284s,1122`.
     #[arg(long, value_name = "STEP|TIME,…", value_delimiter = ',', conflicts_with_all = ["from", "to"])]
     only: Vec<String>,
-    /// How long a moving picture takes, in seconds. Default: long enough to read it.
+    /// The length of the animation in seconds. By default, each frame is shown long enough to be read.
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u16).range(1..=3600))]
     seconds: Option<u16>,
     /// The size in columns and rows.
@@ -54,36 +56,37 @@ pub(crate) struct Export {
     /// The view to show.
     #[arg(long, value_enum, default_value_t = ViewChoice::default())]
     view: ViewChoice,
-    /// The partition to show, such as `orders-1`. Default: the first that is written to.
+    /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a record.
     #[arg(long, value_name = "TOPIC-N")]
     partition: Option<String>,
     /// Use only ASCII characters.
     #[arg(long)]
     ascii: bool,
-    /// Whether to use colours.
+    /// The color mode.
     #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
     color: ColourChoice,
-    /// The file to write. Default: standard output.
+    /// The file to write. Defaults to standard output.
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum ExportForm {
-    /// A recording of a terminal, one frame per beat (asciicast v2).
+    /// A terminal recording with one frame per key event (asciicast v2).
     Cast,
-    /// An image: with `--to` a moving one, else the first frame.
+    /// An SVG image of the first frame, or an animation if `--to` is given.
     Svg,
     /// The first frame as plain text.
     Text,
-    /// The first frame as text with escape sequences for colours.
+    /// The first frame as text with ANSI color codes.
     Ansi,
-    /// A trace for Perfetto (<https://ui.perfetto.dev>): processes, leaders, requests and faults over time. Default: the whole run.
+    /// A trace for Perfetto (<https://ui.perfetto.dev>) that shows processes, leaders, requests and faults over time. The trace
+    /// covers the entire run by default.
     Perfetto,
 }
 
 impl ExportForm {
-    /// The format of a single frame.
+    /// Returns the corresponding single-frame format, or `None` if this format cannot hold a single frame.
     fn still(self) -> Option<Format> {
         match self {
             Self::Cast | Self::Perfetto => None,
@@ -104,16 +107,16 @@ impl Export {
         }
         let moves = (self.to.is_some() || !self.only.is_empty()) && self.format == ExportForm::Svg;
         if self.to.is_some() && !moves && self.format.still().is_some() {
-            let help = "leave out --to, or write a recording: --format cast, or svg";
-            return Err(Problem::with_help("--to ends a recording, and this format has one frame, that of --from", help));
+            let help = "omit --to, or export several frames with --format cast or --format svg";
+            return Err(Problem::with_help("--to cannot be used with this format, which contains only the frame selected by --from", help));
         }
         if !self.only.is_empty() && !moves && self.format.still().is_some() {
-            let help = "choose the one with --from";
-            return Err(Problem::with_help("--only chooses several frames, and this format has one", help));
+            let help = "select a single frame with --from";
+            return Err(Problem::with_help("--only selects several frames, but this format contains only one frame", help));
         }
         if self.seconds.is_some() && !moves {
-            let help = "write one with --format svg --to STEP";
-            return Err(Problem::with_help("--seconds is the length of a moving picture", help));
+            let help = "export an animation with --format svg --to STEP";
+            return Err(Problem::with_help("--seconds applies only to animations", help));
         }
         let recorded = source::record(&self.options)?;
         let step = |text: &Option<String>| text.as_deref().map(|text| source::step_of(&recorded.trace, text)).transpose();
@@ -127,7 +130,7 @@ impl Export {
         watch::choose_partition(&mut model, self.partition.as_deref())?;
         match from {
             Some(step) => model.move_to(step),
-            // It stands at the first difference.
+            // The model is already positioned at the first difference between the two runs.
             None if model.fork.is_some() => {}
             None => model.move_to_opening(),
         }
@@ -164,7 +167,7 @@ impl Export {
             None => None,
             Some(text) => {
                 let place = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
-                let (name, offset) = place.ok_or_else(|| Problem::new(format!("`{text}` is no record: write orders-0@1")))?;
+                let (name, offset) = place.ok_or_else(|| Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1")))?;
                 watch::choose_partition(&mut model, Some(name))?;
                 Some(Offset(offset))
             }
@@ -181,12 +184,12 @@ impl Export {
         self.write(&scene.svg)
     }
 
-    /// The run, or the part between `--from` and `--to`, as a trace.
+    /// Writes the run, or the part of it between `--from` and `--to`, as a Perfetto trace.
     fn perfetto(&self) -> Result<ExitVerdict, Problem> {
         if !self.only.is_empty() || self.seconds.is_some() {
             return Err(Problem::with_help(
-                "--only and --seconds are for pictures",
-                "choose a part of the run with --from and --to",
+                "--only and --seconds cannot be used with --format perfetto",
+                "select part of the run with --from and --to",
             ));
         }
         let trace = source::record(&self.options)?.trace;
@@ -201,7 +204,7 @@ impl Export {
         self.write(&perfetto(&trace.events, &trace.names(), from, to))
     }
 
-    /// A moving picture of these steps. Where nothing moves, the last of them stands: it has the result.
+    /// Renders the steps as an SVG animation. Viewers that do not support animation show the last step, which contains the result.
     fn picture(&self, model: &mut Model, steps: &[Step], look: Look) -> String {
         let mut shots: Vec<Shot> = Vec::new();
         for step in steps {
@@ -219,7 +222,7 @@ impl Export {
     }
 }
 
-/// The beats from one step to another, both included.
+/// Returns the key events from `from` to `to`, inclusive.
 fn beats(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Problem> {
     if from > to {
         return Err(Problem::new(format!("the recording would end at step {}, before it begins at step {}", to.0, from.0)));
@@ -230,13 +233,13 @@ fn beats(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Problem> {
     if beats.is_empty() {
         let near = [first.checked_sub(1), Some(end)].into_iter().flatten().filter_map(|index| all.get(index));
         let near: Vec<String> = near.map(|beat| beat.0.to_string()).collect();
-        let help = format!("the nearest steps that `watch` stops at: {}", near.join(", "));
-        return Err(Problem::with_help(format!("there is nothing to record from step {} to step {}", from.0, to.0), help));
+        let help = format!("the nearest key events are at these steps: {}", near.join(", "));
+        return Err(Problem::with_help(format!("there are no key events to record between step {} and step {}", from.0, to.0), help));
     }
     if beats.len() > BEATS_MAX {
         let last = beats.get(BEATS_MAX - 1).map_or(to, |beat| *beat);
-        let help = format!("choose a part of the run, such as --from {} --to {}", from.0, last.0);
-        let message = format!("the recording would have {} frames, and the most are {BEATS_MAX}", beats.len());
+        let help = format!("select part of the run, for example with --from {} --to {}", from.0, last.0);
+        let message = format!("the recording would have {} frames, but the maximum is {BEATS_MAX}", beats.len());
         return Err(Problem::with_help(message, help));
     }
     Ok(beats.to_vec())

@@ -1,4 +1,5 @@
-//! Histories in Jepsen's EDN: `run --history` writes them, and `check` judges those of any Kafka.
+//! Histories in Jepsen's EDN format. `run --history` writes the history of a run, and `check` evaluates a history from any Kafka
+//! cluster.
 
 use std::fs::File;
 use std::path::Path;
@@ -18,17 +19,17 @@ pub(crate) fn write(path: &Path, events: &[Event], promises: &Promises) -> Resul
     let mut text = Vec::new();
     history::record(events, promises).write(&mut text)?;
     let written = files::replace(path, &String::from_utf8_lossy(&text));
-    written.map_err(|error| Problem::new(format!("{}: cannot be written: {error}", path.display())))
+    written.map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))
 }
 
-/// Whether a file is a history, by its name.
+/// Returns whether `path` names a history, based on its extension.
 pub(crate) fn is_history(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("edn"))
 }
 
-/// Judges a history. If the file is broken, what stands before is judged all the same.
+/// Checks a history. If the file is malformed, the operations before the error are still checked.
 pub(crate) fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result<ExitVerdict, Problem> {
-    let open = || File::open(path).map_err(|error| Problem::new(format!("{}: cannot be read: {error}", path.display())));
+    let open = || File::open(path).map_err(|error| Problem::new(format!("cannot read {}: {error}", path.display())));
     let ReadHistory { history, error } = match source::built_in(path) {
         Some(bytes) => History::read(bytes),
         None => History::read(open()?),
@@ -41,7 +42,7 @@ pub(crate) fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result
     }
     match (error, judgement.validity) {
         (Some(error), _) => {
-            let help = "only the operations before that line are judged";
+            let help = "only the operations before this line were checked";
             Err(Problem::with_help(format!("{}:{}: {}", path.display(), error.line, error.message), help))
         }
         (None, Validity::Valid) => Ok(ExitVerdict::Met),
@@ -52,27 +53,27 @@ pub(crate) fn check(path: &Path, options: JudgeOptions, as_json: bool) -> Result
 fn print(history: &History, judgement: &Judgement, error: Option<&HistoryError>) -> Result<(), Problem> {
     for Anomaly { name, sentence, standing, count, examples } in &judgement.anomalies {
         let (word, why) = words(standing);
-        output::line(&format!("{word:<13} {name}: {sentence}"))?;
+        output::line(&format!("{word:<14} {name}: {sentence}"))?;
         for example in examples {
-            output::line(&format!("{:<13}   {}", "", output::in_line(example)))?;
+            output::line(&format!("{:<14}   {}", "", output::in_line(example)))?;
         }
         let more = *count - examples.len() as u64;
         if more > 0 {
-            output::line(&format!("{:<13}   and {more} more", ""))?;
+            output::line(&format!("{:<14}   and {more} more", ""))?;
         }
         if let Some(why) = why {
-            output::line(&format!("{:<13}   {word}: {}", "", output::in_line(why)))?;
+            output::line(&format!("{:<14}   {word}: {}", "", output::in_line(why)))?;
         }
     }
     let mut kinds: Vec<_> = judgement.untested_kinds().collect();
     while let Some(needs) = kinds.first().map(|kind| kind.needs) {
         let names: Vec<&str> = kinds.iter().filter(|kind| kind.needs == needs).map(|kind| kind.name).collect();
-        output::line(&format!("{:<13} {}: the history has no {needs}", "not tested", names.join(", ")))?;
+        output::line(&format!("{:<14} {}: the history has no {needs}", "not tested", names.join(", ")))?;
         kinds.retain(|kind| kind.needs != needs);
     }
     if judgement.may_be_false_alarm(history) {
-        let text = "note: records that retention or compaction removed look like skipped and lost ones, and this history does not say \
-                    what was removed";
+        let text = "note: records that were removed by retention or compaction look like skipped or lost records, and this \
+         history does not record which ones were removed";
         output::line(text)?;
     }
     let counts = &judgement.counts;
@@ -86,8 +87,8 @@ fn print(history: &History, judgement: &Judgement, error: Option<&HistoryError>)
         counts.read,
     );
     output::line(&match judgement.validity {
-        Validity::Valid => format!("valid: {facts}"),
-        Validity::Invalid => format!("NOT VALID: {facts}"),
+        Validity::Valid => format!("PASSED: the history is valid · {facts}"),
+        Validity::Invalid => format!("FAILED: the history is invalid · {facts}"),
         Validity::Untested(why) => format!("NOT TESTED: {why} · {facts}"),
     })
 }
@@ -96,17 +97,18 @@ fn words(standing: &Standing) -> (&'static str, Option<&str>) {
     match standing {
         Standing::Bad => ("violated", None),
         Standing::Allowed(why) => ("allowed", Some(why)),
-        Standing::NotPromised(why) => ("not promised", Some(why)),
+        Standing::NotPromised(why) => ("not guaranteed", Some(why)),
     }
 }
 
 fn of_judgement(path: &Path, judgement: &Judgement, error: Option<&HistoryError>) -> Value {
     let anomalies = judgement.anomalies.iter().map(|anomaly| {
-        let (status, why) = words(&anomaly.standing);
+        let (label, why) = words(&anomaly.standing);
+        let status = if matches!(anomaly.standing, Standing::NotPromised(_)) { "not-promised" } else { label };
         json!({
             "name": anomaly.name,
             "sentence": anomaly.sentence,
-            "status": status.replace(' ', "-"),
+            "status": status,
             "why": why,
             "count": anomaly.count,
             "examples": anomaly.examples,
@@ -115,7 +117,7 @@ fn of_judgement(path: &Path, judgement: &Judgement, error: Option<&HistoryError>
     let counts = &judgement.counts;
     json!({
         "history": path.display().to_string(),
-        // As Jepsen's `:valid?`, which is `:unknown` when nothing was tested.
+        // The value follows Jepsen's `:valid?`, which is `:unknown` if nothing was tested.
         "valid": match judgement.validity {
             Validity::Valid => json!(true),
             Validity::Invalid => json!(false),

@@ -1,4 +1,4 @@
-//! The JSON objects that `run`, `explore` and `check` print. Programs depend on their keys.
+//! The JSON objects that `run`, `explore` and `check` print. Other programs depend on their keys.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub(crate) fn of_run(scenario: &Scenario, outcome: &Outcome, wall_us: u64) -> Va
 pub(crate) struct TraceJudgement<'r> {
     pub(crate) scenario: &'r Scenario,
     pub(crate) checks: &'r [CheckResult],
-    /// `None`: the scenario expects nothing under these settings.
+    /// Whether the run passed, or `None` if the scenario has no expectation for these settings.
     pub(crate) met: Option<bool>,
     pub(crate) account: &'r Account,
 }
@@ -145,7 +145,7 @@ pub(crate) fn of_checks(checks: &[CheckResult]) -> Value {
     rows.collect()
 }
 
-/// How long partitions of each group had no owner.
+/// Returns the time for which the partitions of each group had no owner.
 fn of_idle_times(times: &[IdleTime]) -> Value {
     let rows = times.iter().map(|time| {
         json!({

@@ -1,4 +1,4 @@
-//! `tribunal merge`: joins the results of searches that ran in several places.
+//! `tribunal merge` combines the results of searches that ran separately.
 
 use std::path::{Path, PathBuf};
 
@@ -12,19 +12,19 @@ use super::explore::results::{of_batch, of_failure};
 use super::problem::Problem;
 use super::{ExitVerdict, output};
 
-/// More missing seeds than this are counted and not listed.
+/// The maximum number of missing seeds to list. Any further seeds are only counted.
 const LISTED_MAX: usize = 8;
 
-/// Join files that `explore --results` wrote, on one machine or on many: failures by kind, and seeds that are missing.
+/// Combine the files written by `explore --results` on one or more machines, and report each kind of failure and any missing seeds.
 #[derive(Args, Debug)]
 pub(crate) struct Merge {
-    /// The files.
+    /// The results files to combine.
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// Print all rare situations, and in how many runs they were reached.
+    /// Print every coverage point with the number of runs that reached it.
     #[arg(long = "coverage", alias = "marks")]
     marks: bool,
-    /// One JSON object instead of text.
+    /// Print the results as a JSON object.
     #[arg(long)]
     json: bool,
 }
@@ -40,7 +40,7 @@ impl Merge {
             }
         }
         let Some(Joined { all: ReadResults { head, mut batch, ranges, notes, .. }, .. }) = joined else {
-            return Err(Problem::new("no file has results"));
+            return Err(Problem::new("none of the files contains results"));
         };
         batch.sort();
         let repeat = head.repeat();
@@ -64,15 +64,15 @@ impl Merge {
                 let listed = planned.filter(|seed| !batch.done.contains(seed)).take(LISTED_MAX);
                 let listed: Vec<String> = listed.map(|seed| seed.to_string()).collect();
                 let more = if missing > listed.len() as u64 { ", …" } else { "" };
-                output::line(&format!("\n! {} of {count} did not run: {}{more}", counted(missing, "seed"), listed.join(", ")))?;
+                output::line(&format!("\n! {missing} of {} did not run: {}{more}", counted(count, "seed"), listed.join(", ")))?;
             }
         }
-        // Runs that are missing have proven nothing.
+        // Missing runs fail the command, because their seeds have not been tested.
         Ok(if batch.failures.is_empty() && missing == 0 && batch.seeds > 0 { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
 }
 
-/// What was read so far, and the file that it began with.
+/// The results merged so far, and the path of the first file.
 struct Joined {
     first: PathBuf,
     all: ReadResults,
@@ -82,19 +82,19 @@ impl Joined {
     fn add(&mut self, path: &Path, read: ReadResults) -> Result<(), Problem> {
         let (name, all) = (path.display(), &mut self.all);
         if !read.head.is_like(&all.head) {
-            let help = "the scenario, its settings and the version of the program must be the same";
+            let help = "all files must use the same scenario, settings and version of Tribunal";
             return Err(Problem::with_help(
-                format!("{name} and {} have the results of different runs", self.first.display()),
+                format!("{name} and {} contain the results of different searches", self.first.display()),
                 help,
             ));
         }
         let again = read.batch.done.intersection(&all.batch.done).count();
         all.notes.extend(read.notes);
         if again == read.batch.done.len() && again > 0 {
-            all.notes.push(format!("all runs of {name} are in another file as well, and count once"));
+            all.notes.push(format!("every run in {name} also appears in another file and is counted only once"));
         } else if again > 0 {
-            let help = "searches that are joined have different seeds: `--seeds A..B`, or `--shard I/N`";
-            return Err(Problem::with_help(format!("{name} has {} that another file has as well", counted(again, "run")), help));
+            let help = "give each search different seeds with `--seeds A..B` or `--shard I/N`";
+            return Err(Problem::with_help(format!("{name} has {} in common with another file", counted(again, "run")), help));
         } else {
             all.batch.add(&read.batch);
         }
@@ -103,7 +103,7 @@ impl Joined {
     }
 }
 
-/// The same seeds in ranges that do not overlap, in order.
+/// Merges seed ranges into sorted ranges that do not overlap.
 fn joined_ranges<'a>(ranges: impl Iterator<Item = &'a [u64; 2]>) -> Vec<[u64; 2]> {
     let mut sorted: Vec<[u64; 2]> = ranges.copied().collect();
     sorted.sort_unstable();

@@ -1,4 +1,4 @@
-//! The command line: one file for each command, and what they share.
+//! The command-line interface, with one module for each command and several shared modules.
 
 mod book;
 mod check;

@@ -1,7 +1,8 @@
-//! `tribunal open`: serves the page for browsers on this computer, and opens it.
+//! `tribunal open` serves the web page locally and opens it in a browser.
 //!
-//! Only this computer can reach it, and only its own page may ask for runs: each request has to name this address as its host, which a
-//! foreign name that leads here does not, and each one for a run has to come from this page.
+//! The server is reachable only from this computer, and only its own page may request runs. The `Host` header of every request must
+//! match the server's address, which rejects other domain names that resolve to it. A request for a run must also have the page as
+//! its `Origin`.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
@@ -26,37 +27,38 @@ use super::stopwatch::Stopwatch;
 use super::watch::FrameOptions;
 use super::{ExitVerdict, output};
 
-/// A page asks at least once a minute.
+/// The number of minutes without a request after which the server exits. An open page sends a request at least once a minute.
 const IDLE_MINUTES: u64 = 5;
-/// Where the book is served.
+/// The path under which the book is served.
 const BOOK: &str = "book/";
-/// Somebody who reads a chapter for a long time still wants to run its stories.
+/// A script that keeps the server alive, so that a user can still run a chapter's scenarios after reading for a long time.
 const STAY: &str = "setInterval(() => fetch('/book/stay.js'), 60000);\n";
 const REQUEST_MAX: u64 = 2 << 20;
-/// The most tabs that keep their run. An older one has to open its run again.
+/// The maximum number of tabs whose runs are kept in memory. An evicted tab has to reopen its run.
 const TABS_MAX: usize = 20;
-/// As many requests are answered at a time.
+/// The number of requests that are handled concurrently.
 const WORKERS: usize = 4;
 
-/// Show a run in the browser, from this program.
+/// Show a run in the browser, using a local web server.
 #[derive(Args, Debug)]
 pub(crate) struct Open {
-    /// A file, or the name of an embedded scenario such as 06-lost-ack; `picture/06-lost-ack` for its moving picture. Default: the start page.
+    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack. Use `picture/06-lost-ack` for the scenario's
+    /// animation. Defaults to the start page.
     scenario: Option<String>,
-    /// The seed, as 0x2a17 or 10775; default: that of the scenario.
+    /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = source::seed)]
     seed: Option<u64>,
     #[command(flatten)]
     changes: Changes,
     #[command(flatten)]
     frame: FrameOptions,
-    /// Only print the address.
+    /// Print the URL without opening a browser.
     #[arg(long)]
     no_browser: bool,
-    /// The address of the page on a server, for "Copy link": that of this computer works for nobody else.
+    /// The public URL of the web page, which "Copy link" uses because the local URL works only on this computer.
     #[arg(long, value_name = "URL", env = "TRIBUNAL_PAGE", value_parser = public_address)]
     public: Option<String>,
-    /// Print the HTML of the page instead of serving it, for `web/build`.
+    /// Print the page's HTML instead of serving it. `web/build` uses this option.
     #[arg(long, hide = true)]
     print_page: bool,
 }
@@ -70,7 +72,7 @@ impl Open {
         show(&page, &link, self.no_browser, self.public.as_deref())
     }
 
-    /// The page as each tab finds it, and the fragment of its address. Errors: those of the scenario and its changes.
+    /// Returns the initial state of each tab and the URL fragment. Returns an error if the scenario or a change to it is invalid.
     fn page(&self) -> Result<(Page, String), Problem> {
         let Some(name) = &self.scenario else { return Ok((Page::default(), String::new())) };
         if name.split(['/', '?']).next() == Some(PICTURE) && !Path::new(name).exists() {
@@ -106,43 +108,43 @@ impl Open {
     }
 }
 
-/// Opens a page of the book, whose commands lead to the runs.
+/// Opens a page of the book in the browser. The commands on the page link to their runs.
 pub(super) fn book(page: &str) -> Result<ExitVerdict, Problem> {
     show(&Page::default(), &format!("{BOOK}{page}"), false, None)
 }
 
-/// Reads the address of a page. It becomes a part of the page, and each link begins with it.
+/// Validates the public URL of the page. The URL is embedded in the HTML and is the prefix of every copied link.
 fn public_address(text: &str) -> Result<String, String> {
     let is_address = ["http://", "https://"].iter().any(|scheme| text.strip_prefix(scheme).is_some_and(|rest| !rest.is_empty()));
     let is_plain = |sign: char| sign.is_ascii_graphic() && !"\"'<>#".contains(sign);
     if is_address && text.chars().all(is_plain) {
         return Ok(text.to_owned());
     }
-    Err(format!("`{text}` is not the address of a page: write https://example.org/tribunal/"))
+    Err(format!("invalid URL `{text}`: expected a URL such as https://example.org/tribunal/"))
 }
 
-/// Serves the page, and opens it at `path`.
+/// Starts the server and opens `path` in the browser.
 fn show(page: &Page, path: &str, no_browser: bool, public: Option<&str>) -> Result<ExitVerdict, Problem> {
-    let server = Server::http("127.0.0.1:0").map_err(|error| Problem::new(format!("no page can be served: {error}")))?;
+    let server = Server::http("127.0.0.1:0").map_err(|error| Problem::new(format!("cannot start the web server: {error}")))?;
     let host = server.server_addr().to_string();
     let address = format!("http://{host}/{path}");
     output::line(&address)?;
-    output::line(&format!("This page ends with Ctrl-C, or when no browser has asked for it for {IDLE_MINUTES} minutes."))?;
+    output::line(&format!("Press Ctrl-C to stop the server. It also stops after {IDLE_MINUTES} minutes without a request."))?;
     if !no_browser && let Err(error) = open::that_detached(&address) {
-        output::line(&format!("No browser could be started ({error}): open the address yourself."))?;
+        output::line(&format!("Could not start a browser ({error}). Open the URL above manually."))?;
     }
     serve(&server, &Site { host: &host, html: html(public) }, page)?;
-    output::print("No browser has asked for the page: it has ended.")
+    output::print("The server stopped because it was idle.")
 }
 
-/// The number of its last request, and its page.
+/// The sequence number of a tab's latest request, and the tab's state.
 type Tab = (u64, Arc<Mutex<Page>>);
 
-/// The runs of all tabs. Each has a lock of its own: a long run in one browser does not hold up the others.
+/// The runs of all tabs. Each tab has a separate lock, so a long run in one tab does not block the others.
 struct Tabs<'p> {
-    /// What a new tab begins with.
+    /// The initial state of a new tab.
     page: &'p Page,
-    /// By the names that the tabs have given themselves, with the number of their last request.
+    /// The open tabs, keyed by the ID that each tab chose.
     open: Mutex<BTreeMap<String, Tab>>,
     requests: AtomicU64,
     idle: Mutex<Stopwatch>,
@@ -171,12 +173,12 @@ impl Tabs<'_> {
     }
 }
 
-/// A page that panicked is dropped with its tab, so what a broken lock holds is not used again.
+/// Locks `mutex`, ignoring poisoning. A tab is removed when its page panics, so poisoned state is never reused.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Answers requests until there are none for some time.
+/// Handles requests until the server has been idle for [`IDLE_MINUTES`].
 fn serve(server: &Server, site: &Site<'_>, page: &Page) -> io::Result<()> {
     let tabs = Tabs { page, open: Mutex::new(BTreeMap::new()), requests: AtomicU64::new(0), idle: Mutex::new(Stopwatch::start()) };
     std::thread::scope(|scope| {
@@ -188,18 +190,19 @@ fn serve(server: &Server, site: &Site<'_>, page: &Page) -> io::Result<()> {
 fn work(server: &Server, site: &Site<'_>, tabs: &Tabs<'_>) -> io::Result<()> {
     let most = Duration::from_secs(IDLE_MINUTES * 60);
     loop {
-        // The others may have had requests meanwhile.
+        // Recompute the idle time, because other workers may have handled requests in the meantime.
         let idle = Duration::from_micros(lock(&tabs.idle).elapsed().0);
         let Some(left) = most.checked_sub(idle).filter(|left| !left.is_zero()) else { return Ok(()) };
         let Some(mut request) = server.recv_timeout(left)? else { continue };
         *lock(&tabs.idle) = Stopwatch::start();
         let answer = answer(&mut request, site, |tab, text| tabs.answer(tab, text));
-        // The browser may have gone.
+        // The browser may have disconnected.
         let _ = send(request, answer);
     }
 }
 
-/// Sends an answer in one piece. Of several the system would hold back the last until the browser has confirmed the others, for 40 ms.
+/// Sends a response in a single write. With several writes, the operating system would delay the last one for 40 ms, until the
+/// browser had acknowledged the earlier ones.
 fn send(request: Request, answer: Answer) -> io::Result<()> {
     let mut bytes = Vec::new();
     let is_head = *request.method() == Method::Head;
@@ -212,12 +215,12 @@ fn send(request: Request, answer: Answer) -> io::Result<()> {
 type Answer = Response<io::Cursor<Vec<u8>>>;
 
 struct Site<'a> {
-    /// The address of the page on this computer.
+    /// The local address of the server.
     host: &'a str,
     html: String,
 }
 
-/// `public`: the address of the page on a server, for everybody.
+/// Returns the page's HTML. `public` is the URL at which the page is publicly hosted, if any.
 fn html(public: Option<&str>) -> String {
     let own = "name=\"public-address\" content=\"";
     moving::with_first_picture(&include_str!("../../page/index.html").replace(own, &format!("{own}{}", public.unwrap_or_default())))
@@ -229,7 +232,7 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
         request.headers().iter().find(|header| header.field.equiv(name)).map_or("", |header| header.value.as_str())
     };
     if header("Host") != host {
-        return plain(403, "This page answers only at the address that `tribunal open` has printed.");
+        return plain(403, "This server accepts requests only at the URL that `tribunal open` printed.");
     }
     let is_own = header("Origin") == format!("http://{host}");
     let url = request.url().to_owned();
@@ -243,7 +246,7 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
                 Some(found) if path.ends_with(".css") => file("text/css", &found.text),
                 Some(found) if path.ends_with(".svg") => picture(&found.text),
                 Some(found) => file("text/html", &found.text),
-                None => plain(404, "The book has no such page."),
+                None => plain(404, "Page not found in the book."),
             }
         }
         (Method::Get, "/", _) => file("text/html", &site.html),
@@ -251,19 +254,19 @@ fn answer(request: &mut Request, site: &Site<'_>, ask: impl FnOnce(&str, &str) -
         (Method::Get, "/picture.js", _) => file("text/javascript", include_str!("../../page/picture.js")),
         (Method::Get, "/page.js", _) => file("text/javascript", include_str!("../../page/page.js")),
         (Method::Get, "/page.css", _) => file("text/css", include_str!("../../page/page.css")),
-        (Method::Post, _, Some(_)) if !is_own => plain(403, "Only the page itself may ask for a run."),
+        (Method::Post, _, Some(_)) if !is_own => plain(403, "Cross-origin requests for runs are not allowed."),
         (Method::Post, _, Some(tab)) => {
             let mut text = Vec::new();
             let read = request.as_reader().take(REQUEST_MAX + 1).read_to_end(&mut text);
             if read.is_err() || u64::try_from(text.len()).unwrap_or(u64::MAX) > REQUEST_MAX {
-                return plain(413, "This is more than 2 MiB: use `tribunal watch FILE`.");
+                return plain(413, "The request is larger than 2 MiB. Use `tribunal watch FILE` instead.");
             }
             match ask(tab, &String::from_utf8_lossy(&text)) {
                 Some(reply) => file("application/json", &reply),
-                None => plain(500, "The program has a fault of its own, and has closed this run. Its terminal has the details."),
+                None => plain(500, "Tribunal closed this run because of an internal error. See the terminal for details."),
             }
         }
-        _ => plain(404, "There is no such page."),
+        _ => plain(404, "Page not found."),
     }
 }
 
@@ -275,18 +278,19 @@ fn file(kind: &str, text: &str) -> Answer {
     guarded(kind, "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'", text)
 }
 
-/// A moving picture has its style sheet within.
+/// Builds the response for an animation. The content security policy allows inline styles, because an animation embeds its style
+/// sheet.
 fn picture(text: &str) -> Answer {
     guarded("image/svg+xml", "default-src 'none'; style-src 'unsafe-inline'", text)
 }
 
-/// `policy`: nothing from elsewhere, and no page around this one.
+/// Builds a response with the content security policy `policy`, which blocks external resources and embedding in other pages.
 fn guarded(kind: &str, policy: &str, text: &str) -> Answer {
     let headers = [
         ("Content-Type", format!("{kind}; charset=utf-8")),
         ("Content-Security-Policy", policy.to_owned()),
         ("Cache-Control", "no-store".to_owned()),
     ];
-    let headers = headers.into_iter().map(|(name, value)| Header::from_bytes(name, value).expect("it is plain ASCII"));
+    let headers = headers.into_iter().map(|(name, value)| Header::from_bytes(name, value).expect("the headers are ASCII"));
     headers.fold(Response::from_data(text), Response::with_header)
 }

@@ -1,4 +1,4 @@
-//! Standard output, which a reader may close at any time.
+//! Writes to standard output, which the reading process may close at any time.
 
 use std::borrow::Cow;
 use std::io::Write;
@@ -8,7 +8,7 @@ use tribunal::trace::keys::is_plain;
 use super::ExitVerdict;
 use super::problem::Problem;
 
-/// Prints a text as the whole output of a command.
+/// Prints `text` as the entire output of a successful command.
 pub(crate) fn print(text: &str) -> Result<ExitVerdict, Problem> {
     line(text)?;
     Ok(ExitVerdict::Met)
@@ -22,7 +22,7 @@ pub(crate) fn line(text: &str) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Escapes control characters: a text from a user must not control the terminal.
+/// Escapes control characters, so that user-supplied text cannot control the terminal.
 pub(crate) fn shown(text: &str) -> Cow<'_, str> {
     let is_harmless = |letter: char| is_plain(letter) || letter == '\n' || letter == '\t';
     if text.chars().all(is_harmless) {
@@ -32,7 +32,7 @@ pub(crate) fn shown(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(escape).collect())
 }
 
-/// Also escapes line breaks: the key of a record must not look like a line of the verdict.
+/// Escapes control characters and line breaks, so that a record key cannot imitate a line of the verdict.
 pub(crate) fn in_line(text: &str) -> Cow<'_, str> {
     if text.chars().all(is_plain) {
         return Cow::Borrowed(text);

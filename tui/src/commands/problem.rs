@@ -1,4 +1,4 @@
-//! Invalid input: exit status 2.
+//! Errors caused by invalid input, which make the program exit with status 2.
 
 use std::io::Write as _;
 use std::ops::Range;
@@ -10,12 +10,12 @@ use tribunal::trace::keys::is_plain;
 use super::output::shown;
 use tribunal_tui::panes::put::wrapped;
 
-/// The width of the texts around a line of source.
+/// The width at which the messages around a source snippet are wrapped.
 const COLUMNS: i32 = 96;
 
 #[derive(Debug)]
 pub(crate) enum Problem {
-    /// An error at a place in a scenario, a setting or a fault.
+    /// An error at a specific location in a scenario, a setting or a fault.
     Scenario {
         message: String,
         file: String,
@@ -27,7 +27,8 @@ pub(crate) enum Problem {
         message: String,
         help: Option<String>,
     },
-    /// The reader of the output has closed it, as in `tribunal run … | head`. This is not an error.
+    /// The process that reads the output has closed the pipe, as in `tribunal run … | head`. A closed pipe is not treated as an
+    /// error.
     ClosedPipe,
 }
 
@@ -40,7 +41,7 @@ impl Problem {
         Self::Other { message: message.into(), help: Some(help.into()) }
     }
 
-    /// Writes it to standard error, in colour if that is a terminal which has some.
+    /// Prints the error to standard error, in color if the terminal supports it.
     pub(crate) fn print(&self) {
         let _ = writeln!(anstream::stderr(), "{}", self.report());
     }
@@ -48,7 +49,7 @@ impl Problem {
     fn report(&self) -> String {
         let (message, help) = match self {
             Self::Scenario { message, help, .. } | Self::Other { message, help } => (message.as_str(), help),
-            Self::ClosedPipe => ("the output is closed", &None),
+            Self::ClosedPipe => ("standard output was closed", &None),
         };
         let mut report = Group::with_title(Level::ERROR.primary_title(lines(message)));
         if let Self::Scenario { file, text, at, .. } = self {
@@ -69,11 +70,11 @@ impl From<ScenarioError> for Problem {
             return Self::Other { message: format!("{}: {}", mistake.file, mistake.message), help: mistake.help };
         }
         let (start, end) = mistake.span;
-        // Control characters become `?`, one for each byte, because the span counts bytes.
+        // Replace each byte of a control character with `?`, because the span is measured in bytes.
         let safe = |letter: char| {
             let is_harmless = is_plain(letter) || letter == '\n' || letter == '\t';
             match letter {
-                // Lines of Windows end with it.
+                // A carriage return is part of a Windows line ending.
                 '\r' => " ".to_owned(),
                 _ if is_harmless => letter.to_string(),
                 _ => "?".repeat(letter.len_utf8()),
@@ -83,7 +84,7 @@ impl From<ScenarioError> for Problem {
         Self::Scenario {
             message: shown(&format!("{location}: {}", mistake.message)).into_owned(),
             file: shown(&mistake.file).into_owned(),
-            // The span of a file that ends too early lies behind its last byte.
+            // If the file ends unexpectedly, the span lies beyond its last byte.
             at: start.min(text.len())..end.clamp(start, text.len().max(start)).min(text.len()),
             text,
             help: mistake.help.map(|help| shown(&help).into_owned()),
@@ -97,7 +98,7 @@ impl From<std::io::Error> for Problem {
     }
 }
 
-/// Breaks a text at spaces. Its own lines stay.
+/// Wraps `text` at spaces and preserves its existing line breaks.
 fn lines(text: &str) -> String {
     text.lines().flat_map(|line| wrapped(line, COLUMNS)).collect::<Vec<_>>().join("\n")
 }

@@ -1,4 +1,4 @@
-//! `tribunal replay`: runs a session with applications again, without them, and compares its events.
+//! `tribunal replay` reruns a recorded session without its applications and compares the events with the recording.
 
 use std::path::{Path, PathBuf};
 
@@ -11,12 +11,12 @@ use tribunal::trace::line::line;
 use super::problem::Problem;
 use super::{ExitVerdict, output};
 
-/// Run a session of `serve` or `test` again, without its applications. Exit status 0: each event is the same.
+/// Replay a session of `serve` or `test` without its applications. The exit status is 0 if every event matches the recording.
 #[derive(Args, Debug)]
 pub(crate) struct ReplaySession {
-    /// A file that `--session` has written.
+    /// A session file written by `--session`.
     session: PathBuf,
-    /// Write the trace of this run.
+    /// Save the trace of the replay to this file.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
 }
@@ -29,26 +29,26 @@ impl ReplaySession {
         }
         let Some(step) = difference else {
             let end = trace.events.last().map(|event| event.at).unwrap_or_default();
-            output::line(&format!("the same {} events in {end}", trace.events.len()))?;
+            output::line(&format!("PASSED: the replay produced the same {} events in {end} of simulated time.", trace.events.len()))?;
             return Ok(ExitVerdict::Met);
         };
-        output::line(&format!("step {} is not that of the session. It is now:", step.0))?;
+        output::line(&format!("FAILED: the replay differs from the session at step {}. The replay produced this event:", step.0))?;
         if let Some(event) = trace.event(step) {
             output::line(&format!("  {}", line(event, &trace.names(), &trace.events).trim()))?;
         }
         if session.written_by != PROGRAM {
-            output::line(&format!("the session was recorded by tribunal {}, this is {PROGRAM}", session.written_by))?;
+            output::line(&format!("The session was recorded by Tribunal {}, but this is version {PROGRAM}.", session.written_by))?;
         }
         Ok(ExitVerdict::NotMet)
     }
 }
 
-/// Runs a session file.
+/// Reads and replays a session file.
 pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay), Problem> {
     let failed = |error| {
         let message = format!("{}: {error}", path.display());
         match error {
-            SessionError::OtherKind => Problem::with_help(message, "`serve` and `test` write one with --session"),
+            SessionError::OtherKind => Problem::with_help(message, "record a session by passing --session to `serve` or `test`"),
             _ => Problem::new(message),
         }
     };
@@ -57,12 +57,12 @@ pub(crate) fn run(path: &Path) -> Result<(SessionFile, replay::Replay), Problem>
     Ok((session, replay))
 }
 
-/// Says where a session is.
+/// Returns a message that tells the user where the session was saved.
 pub(crate) fn recorded(file: &Path, recorded: Recorded) -> String {
     let file = output::shown(&file.display().to_string()).into_owned();
     let part = match recorded {
         Recorded::Whole => String::new(),
-        Recorded::Until(end) => format!(" up to {end}, since a longer one could not be replayed"),
+        Recorded::Until(end) => format!(" (only up to {end}, because a longer session could not be replayed)"),
     };
-    format!("{file} holds the session{part}: run it again with `tribunal replay`, see it with `tribunal watch`")
+    format!("Saved the session to {file}{part}. Replay it with `tribunal replay`, or view it with `tribunal watch`.")
 }

@@ -1,4 +1,4 @@
-//! `tribunal shrink`: makes a failing run small, and writes it as a scenario.
+//! `tribunal shrink` reduces a failing run to a minimal scenario.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
@@ -21,27 +21,28 @@ use super::problem::Problem;
 use super::source::{Changes, find, seed};
 use super::{ExitVerdict, output};
 
-/// Make a failing run small: without the faults, clients and settings that do not matter. Prints it as a scenario.
+/// Shrink a failing run by removing the faults, clients and settings that do not affect the failure, and print the result as a
+/// scenario.
 #[derive(Args, Debug)]
 pub(crate) struct Shrink {
-    /// A file, or the name of an embedded scenario such as storm.
+    /// A scenario file, or the name of a built-in scenario such as storm.
     scenario: String,
-    /// The seed of the failing run; default: that of the scenario.
+    /// The seed of the failing run. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
     seed: Option<u64>,
-    /// The check that must still be violated; default: the first that fails the run.
+    /// The check that must still be violated after shrinking. Defaults to the first check that fails the run.
     #[arg(long, value_name = "NAME", group = "goal")]
     check: Option<String>,
-    /// Instead of a check: an acknowledged record is lost, promised or not.
+    /// Preserve the loss of an acknowledged record instead of a violation, even if the settings do not guarantee durability.
     #[arg(long, group = "goal")]
     lost: bool,
-    /// Instead of a check: records are stored or read twice.
+    /// Preserve duplicated or reprocessed records instead of a violation.
     #[arg(long = "duplicates", alias = "twice", group = "goal")]
     twice: bool,
-    /// Instead of a check: a client gets nothing done for so long.
+    /// Preserve a period of at least this length in which a client makes no progress, instead of a violation.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration, group = "goal")]
     waited: Option<std::time::Duration>,
-    /// Write the scenario to a file.
+    /// Write the scenario to this file.
     #[arg(long, short, value_name = "FILE")]
     output: Option<PathBuf>,
     #[command(flatten)]
@@ -53,7 +54,7 @@ impl Shrink {
         let scenario = self.changes.apply(find(&self.scenario)?)?;
         let seed = self.seed.unwrap_or(scenario.seed);
         let goal = self.goal(&scenario, seed)?;
-        // The best so far is the result. A second Ctrl-C ends the program at once.
+        // The first Ctrl-C stops shrinking and keeps the smallest scenario found so far. A second Ctrl-C exits immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
         note_interrupts(&is_interrupted)?;
         let shows_progress = std::io::stderr().is_terminal();
@@ -67,7 +68,7 @@ impl Shrink {
             let _ = write!(std::io::stderr().lock(), "\r\x1b[K");
         }
         let small = small.map_err(|error| Problem::new(error.to_string()))?;
-        let _ = writeln!(std::io::stderr().lock(), "{} events before; now {}", small.before, told(&small.size));
+        let _ = writeln!(std::io::stderr().lock(), "Shrank the run from {} events to {}", small.before, told(&small.size));
         match &self.output {
             None => output::print(&small.scenario.text),
             Some(file) => {
@@ -92,20 +93,20 @@ impl Shrink {
         if let Some(name) = &self.check {
             let names = || CLAIMS.iter().map(|claim| claim.name);
             if names().all(|known| known != name) {
-                let near = nearest(name, names()).map(|near| format!(" (`{near}`?)")).unwrap_or_default();
+                let near = nearest(name, names()).map(|near| format!(" (did you mean `{near}`?)")).unwrap_or_default();
                 return Err(Problem::with_help(
-                    format!("there is no check `{name}`{near}"),
-                    "`tribunal run SCENARIO --checks` lists them",
+                    format!("unknown check `{name}`{near}"),
+                    "run `tribunal run SCENARIO --checks` to list the checks",
                 ));
             }
             return Ok(Goal::Violated(name.clone()));
         }
         let outcome = Trial::of(scenario).keep_trace(false).run(seed);
-        // An exhibit is expected to fail, and is worth making small as well.
+        // Fall back to an expected violation, because a museum exhibit is also worth shrinking.
         let violated = outcome.checks.iter().find(|check| check.decides && check.status == tribunal::Status::Violated);
         let first = trial::failures(scenario, &outcome.checks).next().or(violated);
         let first = first.ok_or_else(|| {
-            let help = "`--lost`, `--twice` and `--waited 10s` make runs small whose settings promised nothing else";
+            let help = "to shrink a problem that no guarantee covers, use `--lost`, `--duplicates` or `--waited 10s`";
             Problem::with_help(format!("seed {seed:#x} of {} violates no check", scenario.name), help)
         })?;
         Ok(Goal::Violated(first.name.to_owned()))
@@ -115,5 +116,5 @@ impl Shrink {
 fn told(size: &Size) -> String {
     let Size { events, faults, clients, runs } = size;
     let [faults, clients] = [(faults, "fault"), (clients, "client")].map(|(count, what)| counted(*count as u64, what));
-    format!("{events} events, {faults}, {clients}, after {}", counted(*runs, "run"))
+    format!("{events} events, {faults} and {clients} after {}", counted(*runs, "run"))
 }

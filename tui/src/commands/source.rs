@@ -1,4 +1,4 @@
-//! The scenario or trace that a command works on, and the options that change it.
+//! Loads the scenario or trace that a command operates on, and applies the options that modify it.
 
 use std::path::Path;
 
@@ -18,40 +18,40 @@ use tribunal_tui::stories::suggestion;
 use super::problem::Problem;
 use super::replay;
 
-/// A scenario and what to change about it.
+/// A scenario and the command-line changes to it.
 #[derive(Args, Debug, Clone)]
 pub(crate) struct ScenarioOptions {
-    /// A file, or the name of an embedded scenario such as 06-lost-ack.
+    /// A scenario file, or the name of a built-in scenario such as 06-lost-ack.
     pub(crate) scenario: String,
-    /// The seed, as 0x2a17 or 10775; default: that of the scenario.
+    /// The seed, such as 0x2a17 or 10775. Defaults to the scenario's seed.
     #[arg(long, value_parser = seed)]
     pub(crate) seed: Option<u64>,
     #[command(flatten)]
     pub(crate) changes: Changes,
 }
 
-/// What to change about a scenario.
+/// The command-line changes to a scenario.
 #[derive(Args, Debug, Clone, Default)]
 pub(crate) struct Changes {
-    /// Change a setting: `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2`, `truncation=high-watermark`.
+    /// Override a setting, such as `producer.p1.acks=all`, `topic.orders.min.insync.replicas=2` or `truncation=high-watermark`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = setting)]
     pub(crate) settings: Vec<(String, String)>,
-    /// Add a fault, written as in `[[faults]]`: `at = "1.2s", crash = "leader(orders-0)"`.
+    /// Add a fault in the syntax of `[[faults]]`, such as `at = "1.2s", crash = "leader(orders-0)"`.
     #[arg(long = "fault", value_name = "FAULT")]
     pub(crate) faults: Vec<String>,
-    /// Pin a choice: `loss b2->b3 fetch-response #17 = drop`.
+    /// Pin the outcome of a random choice, such as `loss b2->b3 fetch-response #17 = drop`.
     #[arg(long = "choose", value_name = "CHOICE")]
     pub(crate) choices: Vec<String>,
-    /// How random choices are made: from the seed, or not at all (each has its harmless result).
+    /// Enable or disable random choices.
     #[arg(long = "randomness", alias = "luck", value_enum, value_name = "MODE")]
     pub(crate) luck: Option<Fortune>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Fortune {
-    /// From the seed.
+    /// Derive random choices from the seed.
     Seeded,
-    /// No random choices.
+    /// Give every random choice its harmless outcome.
     None,
 }
 
@@ -74,7 +74,7 @@ impl From<Fortune> for Luck {
 }
 
 impl ScenarioOptions {
-    /// The command that reproduces a run with these settings.
+    /// Returns the command that reproduces the run with `seed` and `settings`.
     pub(crate) fn command(&self, seed: u64, settings: &[(String, String)]) -> String {
         format!("tribunal run {} --seed {seed:#x}{}", quoted(&self.scenario), self.changes.as_arguments(settings))
     }
@@ -87,7 +87,7 @@ impl ScenarioOptions {
         }
     }
 
-    /// The command that shows the same run on the screen.
+    /// Returns the command that opens this run in the terminal UI.
     pub(crate) fn watch_command(&self) -> String {
         let seed = self.seed.map_or_else(String::new, |seed| format!(" --seed {seed:#x}"));
         format!("tribunal watch {}{seed}{}", quoted(&self.scenario), self.changes.as_arguments(&self.changes.settings))
@@ -119,7 +119,7 @@ impl Changes {
         Ok(scenario)
     }
 
-    /// The arguments for these changes, with other settings.
+    /// Formats these changes as command-line arguments, using `settings` in place of the stored settings.
     pub(crate) fn as_arguments(&self, settings: &[(String, String)]) -> String {
         let mut text = String::new();
         for (key, value) in settings {
@@ -138,20 +138,20 @@ impl Changes {
     }
 }
 
-/// Finds an embedded scenario by name, or reads a file.
+/// Reads a scenario file, or looks up a built-in scenario by name.
 pub(crate) fn find(name: &str) -> Result<Scenario, Problem> {
     let file = find_file(name)?;
     Ok(Scenario::read(&file.text, &file.name)?)
 }
 
-/// The text of such a scenario.
+/// Returns the text of a scenario file or a built-in scenario.
 pub(crate) fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if is_trace(Path::new(name)) {
         if is_session_file(Path::new(name)) {
-            let help = "`tribunal replay` runs it again; watch, explain and check read it too";
-            return Err(Problem::with_help(format!("{name} is a session with applications, not a scenario"), help));
+            let help = "use `tribunal replay` to rerun a session; `watch`, `explain` and `check` also accept sessions";
+            return Err(Problem::with_help(format!("{name} is a recorded session, not a scenario"), help));
         }
-        let help = "watch, explain and check read traces; run and explore make them from scenarios";
+        let help = "use `watch`, `explain` or `check` to read a trace; `run` and `explore` require a scenario";
         return Err(Problem::with_help(format!("{name} is a trace, not a scenario"), help));
     }
     if Path::new(name).exists() {
@@ -163,7 +163,7 @@ pub(crate) fn find_file(name: &str) -> Result<ScenarioFile, Problem> {
     if name.contains('/') || name.ends_with(".toml") {
         return Ok(ScenarioFile::load(Path::new(name))?);
     }
-    Err(Problem::with_help(format!("there is no scenario or file `{name}`"), suggestion(name)))
+    Err(Problem::with_help(format!("no scenario or file is named `{name}`"), suggestion(name)))
 }
 
 pub(crate) fn kind_word(kind: ScenarioKind) -> &'static str {
@@ -181,13 +181,13 @@ pub(crate) fn kind_word(kind: ScenarioKind) -> &'static str {
 /// A run with its trace.
 pub(crate) struct RecordedRun {
     pub(crate) trace: Trace,
-    /// The scenario that it is a run of.
+    /// The scenario that produced the run.
     pub(crate) scenario: Scenario,
-    /// `None`: the run was read from a trace file.
+    /// The outcome, or `None` if the run was read from a trace file.
     pub(crate) outcome: Option<Outcome>,
 }
 
-/// Runs a scenario, or reads a trace file. With changes, the scenario of the trace runs again.
+/// Runs a scenario or reads a trace file. If the options change the seed or the scenario of a trace, the scenario is rerun.
 pub(crate) fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> {
     let path = Path::new(&options.scenario);
     if is_trace(path) {
@@ -203,13 +203,13 @@ pub(crate) fn record(options: &ScenarioOptions) -> Result<RecordedRun, Problem> 
     Ok(record_scenario(scenario, seed))
 }
 
-/// The run of a trace file.
+/// Loads a run from a trace file.
 pub(crate) fn open_trace(path: &Path) -> Result<RecordedRun, Problem> {
     let trace = read_trace(path)?;
     Ok(RecordedRun { scenario: scenario_of(&trace)?, trace, outcome: None })
 }
 
-/// The scenario of a name, a file or a trace, and the seed of a trace.
+/// Loads a scenario by name, from a file or from a trace. For a trace, also returns the trace's seed.
 pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Problem> {
     let path = Path::new(name);
     if is_trace(path) {
@@ -219,7 +219,8 @@ pub(crate) fn find_with_seed(name: &str) -> Result<(Scenario, Option<u64>), Prob
     Ok((find(name)?, None))
 }
 
-/// The same run without the settings, faults and choices of the command line. `None`: there are none.
+/// Returns the options without the settings, faults and pinned choices from the command line, or `None` if there are none to
+/// remove.
 pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOptions> {
     let Changes { settings, faults, choices, .. } = &options.changes;
     if settings.is_empty() && faults.is_empty() && choices.is_empty() {
@@ -232,18 +233,18 @@ pub(crate) fn without_additions(options: &ScenarioOptions) -> Option<ScenarioOpt
 /// Runs a scenario and keeps its trace.
 pub(crate) fn record_scenario(scenario: Scenario, seed: u64) -> RecordedRun {
     let mut outcome = Trial::of(&scenario).with_client_summary().run(seed);
-    let trace = outcome.trace.take().expect("`keep_trace` is set");
+    let trace = outcome.trace.take().expect("the trial keeps its trace by default");
     RecordedRun { trace, scenario, outcome: Some(outcome) }
 }
 
-/// Reads a trace file, or runs the session of a session file.
+/// Reads a trace file, or replays a session file to obtain its trace.
 pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
     if is_session_file(path) {
         let (_, replay) = replay::run(path)?;
         if let Some(step) = replay.difference {
             eprintln!(
-                "{}: from step {} on this is not what happened, but what this program makes of the same requests (`tribunal replay` shows \
-                 the first difference)",
+                "{}: from step {} onward, the replay differs from the recorded session, because this version handles the same \
+                 requests differently (`tribunal replay` shows the first difference)",
                 path.display(),
                 step.0
             );
@@ -254,7 +255,8 @@ pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
     let trace = trace.map_err(|error| Problem::new(error.to_string()))?;
     if trace.written_by != PROGRAM {
         eprintln!(
-            "{}: written by version {}, this is {PROGRAM}: its scenario may give another run now",
+            "{}: the trace was written by version {}, but this is version {PROGRAM}, so its scenario may now produce a \
+             different run",
             path.display(),
             trace.written_by
         );
@@ -262,7 +264,7 @@ pub(crate) fn read_trace(path: &Path) -> Result<Trace, Problem> {
     Ok(trace)
 }
 
-/// Whether there is a trace or a session at this path.
+/// Returns whether `path` is a trace file or a session file.
 fn is_trace(path: &Path) -> bool {
     if built_in(path).is_some() {
         return path.starts_with("book/src/traces");
@@ -270,49 +272,51 @@ fn is_trace(path: &Path) -> bool {
     path.is_file() && (is_session_file(path) || !matches!(Trace::read(path), Err(TraceError::NotATrace { .. })))
 }
 
-/// A file that the book names by its path in the repository, so that its commands work elsewhere, too. A file on the disk comes first.
+/// Returns the embedded copy of a file that the book refers to by its repository path, so that the book's commands work outside the
+/// repository. A file on disk takes precedence.
 pub(crate) fn built_in(path: &Path) -> Option<&'static [u8]> {
     tribunal::book::FILES.iter().find(|(name, _)| Path::new(name) == path && !path.exists()).map(|(_, bytes)| *bytes)
 }
 
-/// The scenario of a trace, which is in its first event.
+/// Returns the scenario stored in the first event of a trace.
 pub(crate) fn scenario_of(trace: &Trace) -> Result<Scenario, Problem> {
     let run = trace.run().ok_or_else(|| Problem::new("the trace does not begin with RunStarted"))?;
     Ok(Scenario::of_run(run)?)
 }
 
-/// Reads a seed, in hexadecimal or decimal.
+/// Parses a hexadecimal or decimal seed.
 pub(crate) fn seed(text: &str) -> Result<u64, String> {
     let parsed = match text.strip_prefix("0x").or_else(|| text.strip_prefix("0X")) {
         Some(hexadecimal) => u64::from_str_radix(hexadecimal, 16),
         None => text.parse(),
     };
-    parsed.map_err(|_| format!("`{text}` is not a seed: write a number such as 10775 or 0x2a17"))
+    parsed.map_err(|_| format!("invalid seed `{text}`: expected a number such as 10775 or 0x2a17"))
 }
 
-/// Reads `A..B`, which excludes B.
+/// Parses a range of seeds written as `A..B`, which excludes `B`.
 pub(crate) fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let (from, to) = text.split_once("..").ok_or_else(|| format!("`{text}` is not a range of seeds: write A..B, B excluded"))?;
+    let (from, to) = text.split_once("..").ok_or_else(|| format!("invalid seed range `{text}`: expected A..B, where B is excluded"))?;
     let range = seed(from)?..seed(to)?;
-    if range.is_empty() { Err(format!("`{text}` is empty: B is excluded and must be larger than A")) } else { Ok(range) }
+    if range.is_empty() { Err(format!("the range `{text}` is empty: in A..B, B is excluded and must be greater than A")) } else { Ok(range) }
 }
 
 fn setting(text: &str) -> Result<(String, String), String> {
-    let (key, value) = text.split_once('=').ok_or_else(|| format!("`{text}` is not a setting: write KEY=VALUE"))?;
+    let (key, value) = text.split_once('=').ok_or_else(|| format!("invalid setting `{text}`: expected KEY=VALUE"))?;
     Ok((key.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// The records that the option `--follow` names.
+/// Returns the records that match the argument of `--follow`.
 pub(crate) fn records(trace: &Trace, names: &Names, text: &str) -> Result<Vec<RecordId>, Problem> {
     life::find(&trace.events, names, text).map_err(|error| Problem::new(format!("`--follow {text}`: {error}")))
 }
 
-/// A step by number (`412`, `#412`), or by time (`1.284s`): the last beat that is shown with that time or an earlier one.
+/// Resolves a step number (`412` or `#412`) or a time (`1.284s`). A time selects the last key event whose displayed time is at or
+/// before it.
 pub(crate) fn step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, Event::is_beat).map_err(Problem::new)
 }
 
-/// The same, but for a time the last step of any kind: a disk also changes between two beats.
+/// Like [`step_of`], but a time selects the last event of any kind, because a disk also changes between key events.
 pub(crate) fn exact_step_of(trace: &Trace, text: &str) -> Result<Step, Problem> {
     find_step(trace, text, |_| true).map_err(Problem::new)
 }

@@ -1,6 +1,6 @@
-//! Wall-clock time, for the speed of the program.
+//! Measures wall-clock time, for reporting the program's speed.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the speed of the program is not a part of a run")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "wall-clock measurements do not affect any run")]
 
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-//! `tribunal` without a command: a list of the embedded scenarios; on a terminal one can be opened.
+//! `tribunal` without a command lists the built-in scenarios. On a terminal, the user can select a scenario to open it.
 
 use std::io::IsTerminal as _;
 
@@ -10,15 +10,15 @@ use super::watch::{self, Watch};
 use super::{ExitVerdict, output};
 
 const FIRST_STEPS: &str = "\
-Try first:
-  tribunal run 06-lost-ack                 an acknowledged record is lost, and why
-  tribunal watch 06-lost-ack               the same, step by step, forwards and backwards
+Commands to try first:
+  tribunal run 06-lost-ack                 see why an acknowledged record is lost
+  tribunal watch 06-lost-ack               step through that run, forward and backward
   tribunal run 06-lost-ack --set producer.p1.acks=all
-  tribunal learn                           exercises, graded from runs
-  tribunal museum                          famous failures, and the settings that prevent them
-  tribunal explore storm --seeds 0..100    random faults: every check must hold";
+  tribunal learn                           solve automatically graded exercises
+  tribunal museum                          replay well-known failures and their fixes
+  tribunal explore storm --seeds 0..100    check every guarantee under random faults";
 
-/// Below the help, and below the list: what is printed last is what a terminal shows.
+/// Returns the getting-started text. The text follows the help and the scenario list, so that it stays visible in the terminal.
 pub(crate) fn ways_in() -> String {
     format!("{DOOR}\n\n{FIRST_STEPS}")
 }
@@ -27,7 +27,7 @@ pub(crate) fn browse() -> Result<ExitVerdict, Problem> {
     if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
         return choose();
     }
-    output::line("Tribunal: a Kafka you can put on trial.")?;
+    output::line("Tribunal: a deterministic simulator of Apache Kafka")?;
     for group in groups() {
         output::line(&format!("\n{}: {}", group.name, group.about))?;
         for choice in group.choices {
@@ -42,13 +42,13 @@ fn choose() -> Result<ExitVerdict, Problem> {
     let groups = groups();
     let choices: Vec<_> = groups.iter().flat_map(|group| &group.choices).collect();
     let mut at = choices.iter().position(|choice| choice.name == "06-lost-ack").unwrap_or(0);
-    let title = format!("Tribunal: a Kafka you can put on trial\n\n{DOOR}");
+    let title = format!("Tribunal: a deterministic simulator of Apache Kafka\n\n{DOOR}");
     while let Some(chosen) = choose_story(&title, &groups, at, watch::terminal_look())? {
         at = chosen;
         if let Some(choice) = choices.get(chosen) {
             Watch::of(&choice.name).execute()?;
         }
     }
-    // The list is gone with its screen, and the commands are typed here.
+    // Print the first steps again, because they disappear when the picker closes and the user types them at the terminal.
     output::print(DOOR)
 }

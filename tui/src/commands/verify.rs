@@ -1,4 +1,4 @@
-//! `tribunal verify`: checks that a seed gives the same run with every host, and in another process.
+//! `tribunal verify` checks that a seed produces the same run on every host and in a separate process.
 
 use std::process::Command;
 
@@ -12,14 +12,14 @@ use super::problem::Problem;
 use super::source::{Changes, find, seeds};
 use super::{ExitVerdict, diff, output};
 
-/// Check determinism: compare hosts and processes.
+/// Verify determinism by comparing runs across hosts and processes.
 #[derive(Args, Debug)]
 pub(crate) struct Verify {
-    /// A file, or the name of an embedded scenario.
+    /// A scenario file, or the name of a built-in scenario.
     scenario: String,
     #[command(flatten)]
     changes: Changes,
-    /// The seeds, B excluded.
+    /// The seeds to run, from A up to but not including B.
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     seeds: std::ops::Range<u64>,
 }
@@ -33,7 +33,7 @@ impl Verify {
             let expected = hash(&scenario, HostKind::Plain, seed);
             for host in hosts.iter().copied().filter(|host| *host != HostKind::Plain) {
                 if hash(&scenario, host, seed) != expected {
-                    output::line(&format!("seed {seed:#x}: hosts plain and {} differ", host.name()))?;
+                    output::line(&format!("FAILED: with seed {seed:#x}, the hosts plain and {} produce different runs", host.name()))?;
                     let traces = [HostKind::Plain, host].map(|host| Trial::of(&scenario).host(host).run(seed).trace);
                     if let [Some(left), Some(right)] = &traces {
                         diff::print(left, right)?;
@@ -43,14 +43,14 @@ impl Verify {
             }
             let other = self.hash_in_another_process(seed)?;
             if other != format!("{expected:016x}") {
-                output::line(&format!("seed {seed:#x}: the hash is {expected:016x} in this process, and {other} in another"))?;
+                output::line(&format!("FAILED: with seed {seed:#x}, the hash is {expected:016x} in this process but {other} in a second process"))?;
                 return Ok(ExitVerdict::NotMet);
             }
         }
         let count = self.seeds.end - self.seeds.start;
         let names: Vec<_> = hosts.iter().map(|host| host.name()).collect();
         output::line(&format!(
-            "{}: {}, hosts {} and a second process have the same hashes",
+            "PASSED: {} is deterministic for {}: the hosts ({}) and a second process produced the same hashes.",
             scenario.name,
             counted(count, "seed"),
             names.join(", ")

@@ -1,4 +1,4 @@
-//! `tribunal watch`: shows a run on the screen, or prints one frame of it.
+//! `tribunal watch` shows a run in the terminal UI or prints a single frame of it.
 
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::{Arc, LazyLock};
@@ -18,20 +18,21 @@ use super::ExitVerdict;
 use super::problem::Problem;
 use super::source::{self, Changes, Fortune, RecordedRun, ScenarioOptions};
 
-/// The most columns or rows of a printed frame.
+/// The maximum number of columns or rows in a printed frame.
 const SIDE_MAX: u16 = 1_000;
 
-/// Step through a run, forwards and backwards, or print one frame of it.
+/// Step forward and backward through a run, or print a single frame of it.
 #[derive(Args, Debug)]
 pub(crate) struct Watch {
     #[command(flatten)]
     options: ScenarioOptions,
     #[command(flatten)]
     frame: FrameOptions,
-    /// Tell the guided story as plain lines and read the answers from standard input. Without a guide, tell the beats.
+    /// Print the lesson's guide as plain text, and read your answers from standard input. If the scenario has no guide, print its
+    /// key events.
     #[arg(long, conflicts_with_all = ["at", "snapshot"])]
     narrate: bool,
-    /// Print one frame of this size instead of opening the screen.
+    /// Print a single frame of this size instead of opening the terminal UI.
     #[arg(long, value_name = "WxH", value_parser = size)]
     snapshot: Option<Size>,
     /// The format of the frame.
@@ -40,32 +41,34 @@ pub(crate) struct Watch {
     /// Use only ASCII characters.
     #[arg(long)]
     ascii: bool,
-    /// Whether to use colours.
+    /// The color mode.
     #[arg(long, value_enum, default_value_t = ColourChoice::Auto)]
     color: ColourChoice,
-    /// Leave the mouse to the terminal, so that text can be selected.
+    /// Do not capture the mouse, so that you can select text in the terminal.
     #[arg(long)]
     no_mouse: bool,
 }
 
-/// The frame of a run to show.
+/// The options that select which frame of a run to show.
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct FrameOptions {
-    /// The first step to show: a step (`412`) or a time (`1.284s`). Default: the first record, or just before the first trouble; the start for a frame.
+    /// The step (`412`) or time (`1.284s`) to show first. Defaults to the first record or to just before the first problem. A
+    /// snapshot defaults to the start of the run.
     #[arg(long, value_name = "STEP|TIME")]
     pub(crate) at: Option<String>,
     /// The view to show.
     #[arg(long, value_enum, default_value_t = ViewChoice::default())]
     pub(crate) view: ViewChoice,
-    /// The partition to show, such as `orders-1`. Default: the first that is written to.
+    /// The partition to show, such as `orders-1`. Defaults to the first partition that receives a record.
     #[arg(long, value_name = "TOPIC-N")]
     pub(crate) partition: Option<String>,
-    /// Follow a record, by its place (`orders-0@1`) or its key (`key=E`): the arrow keys step through its life.
+    /// Follow a record, identified by its offset (`orders-0@1`) or its key (`key=E`). The arrow keys then step through the record's
+    /// history.
     #[arg(long, value_name = "RECORD")]
     pub(crate) follow: Option<String>,
 }
 
-/// A view as a value of the command line.
+/// A view, as the value of a command-line option.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ViewChoice(ViewKind);
 
@@ -90,32 +93,32 @@ impl From<ViewChoice> for ViewKind {
 enum FrameForm {
     /// Plain text.
     Text,
-    /// Text with escape sequences for colours.
+    /// Text with ANSI color codes.
     Ansi,
-    /// An image.
+    /// An SVG image.
     Svg,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum ColourChoice {
-    /// As many as the terminal supports; none with NO_COLOR.
+    /// As many colors as the terminal supports, or no colors if NO_COLOR is set.
     Auto,
-    /// 24-bit colours.
+    /// 24-bit colors.
     Always,
-    /// 24-bit colours, with more contrast.
+    /// 24-bit colors with higher contrast.
     Contrast,
-    /// No colours.
+    /// No colors.
     Never,
-    /// The 256 colours of xterm.
+    /// The 256 xterm colors.
     #[value(name = "256")]
     Ansi256,
-    /// The 16 basic colours.
+    /// The 16 basic colors.
     #[value(name = "16")]
     Ansi16,
 }
 
 impl Watch {
-    /// Shows an embedded scenario.
+    /// Returns the command that shows a built-in scenario.
     pub(crate) fn of(name: &str) -> Self {
         Self {
             options: ScenarioOptions { scenario: name.to_owned(), seed: None, changes: Changes::default() },
@@ -129,18 +132,18 @@ impl Watch {
         }
     }
 
-    /// Shows a run of an exercise.
+    /// Returns the command that shows a run from an exercise.
     pub(crate) fn of_run(run: &RunSpec) -> Self {
         let luck = run.is_lucky.then_some(Fortune::Seeded);
         let changes = Changes { settings: run.settings.clone(), faults: run.faults.clone(), luck, ..Changes::default() };
-        // A file with events has its seed.
+        // A recorded trace already contains its seed.
         let seed = run.recorded.is_none().then_some(run.seed);
         let options = ScenarioOptions { scenario: run.story.clone(), seed, changes };
         let frame = FrameOptions { at: run.at.map(|step| step.0.to_string()), ..FrameOptions::default() };
         Self { options, frame, ..Self::of("") }
     }
 
-    /// Shows the run of a session at its last step, or prints one frame of it without a terminal.
+    /// Shows a session at its last step. If there is no terminal, prints that step as a single frame.
     pub(crate) fn show_end(recorded: RecordedRun) -> Result<(), Problem> {
         let last = recorded.trace.last();
         let name = format!("{}.toml", recorded.scenario.name);
@@ -148,8 +151,8 @@ impl Watch {
         last.into_iter().for_each(|step| model.move_to(step));
         let watch = Self::of("");
         if std::io::stdout().is_terminal() && std::io::stdin().is_terminal() {
-            // The command of a frame works only when there is such a file.
-            model.notice = Some(format!("`save {name}` at the prompt keeps this run"));
+            // The command shown in the frame works only after the session has been saved to this file.
+            model.notice = Some(format!("enter `save {name}` in the shell to save this run"));
             return watch.open(model);
         }
         let frame = screen::snapshot(&model, Size::new(80, 24), FrameForm::Text.into(), watch.printed_look());
@@ -173,9 +176,10 @@ impl Watch {
         }
         match at {
             Some(step) => model.move_to(step),
-            // It has moved to the first step of the record's life, or to the first difference.
+            // The model is already positioned at the first step of the record's history or at the first difference between the
+            // runs.
             None if model.followed.is_some() || model.fork.is_some() => {}
-            // A frame is one of the start unless `--at` says otherwise.
+            // A snapshot shows the start of the run unless `--at` is given.
             None if self.snapshot.is_some() => {}
             None => {
                 model.move_to_opening();
@@ -194,8 +198,8 @@ impl Watch {
 
     fn open(&self, model: Model) -> Result<(), Problem> {
         if !std::io::stdout().is_terminal() || variable("TERM").as_deref() == Some("dumb") {
-            let help = "print one frame instead: tribunal watch … --snapshot 80x24";
-            return Err(Problem::with_help("there is no terminal to show the run on", help));
+            let help = "print a single frame instead: tribunal watch … --snapshot 80x24";
+            return Err(Problem::with_help("an interactive terminal is required to show the run", help));
         }
         Ok(screen::run(model, self.terminal_look(), !self.no_mouse)?)
     }
@@ -211,7 +215,7 @@ impl Watch {
     }
 }
 
-/// Without options a printed frame does not depend on the terminal.
+/// Returns the appearance of a printed frame, which by default does not depend on the terminal's capabilities.
 pub(crate) fn printed_look(color: ColourChoice, ascii: bool) -> Look {
     let colours = match color {
         ColourChoice::Auto if variable("NO_COLOR").is_some_and(|value| !value.is_empty()) => Colours::Mono,
@@ -224,17 +228,17 @@ pub(crate) fn printed_look(color: ColourChoice, ascii: bool) -> Look {
     Look { colours, ascii }
 }
 
-/// Selects the partition of this name, if there is one.
+/// Selects the partition `name`, if a name is given. Returns an error if the partition does not exist.
 pub(crate) fn choose_partition(model: &mut Model, name: Option<&str>) -> Result<(), Problem> {
     let Some(name) = name else { return Ok(()) };
     let names = || model.recording.partitions.iter().map(|partition| partition.name.as_str());
     let index = names().position(|known| known == name);
-    let help = || format!("there are: {}", names().collect::<Vec<_>>().join(", "));
-    model.chosen = Some(index.ok_or_else(|| Problem::with_help(format!("there is no partition `{name}`"), help()))?);
+    let help = || format!("available partitions: {}", names().collect::<Vec<_>>().join(", "));
+    model.chosen = Some(index.ok_or_else(|| Problem::with_help(format!("unknown partition `{name}`"), help()))?);
     Ok(())
 }
 
-/// What the terminal supports, according to the environment.
+/// Detects the terminal's capabilities from the environment.
 pub(crate) fn terminal_look() -> Look {
     let locale = ["LC_ALL", "LC_CTYPE", "LANG"].into_iter().filter_map(variable).find(|value| !value.is_empty());
     let (no_color, colorterm, term) = (variable("NO_COLOR"), variable("COLORTERM"), variable("TERM"));
@@ -256,7 +260,7 @@ impl From<FrameForm> for Format {
     }
 }
 
-/// The run of a command line, beside the run without its changes if it has any.
+/// Builds the model for a run. If the command line changes the scenario, the model also contains the unchanged run for comparison.
 pub(crate) fn compared(recorded: RecordedRun, options: &ScenarioOptions) -> Result<Model, Problem> {
     let model = Model::new(Arc::new(recording(recorded).shown_by(options.watch_command())));
     let Some(without) = source::without_additions(options) else { return Ok(model) };
@@ -268,25 +272,25 @@ pub(crate) fn recording(recorded: RecordedRun) -> Recording {
     Recording::of_run(recorded.trace, recorded.scenario, recorded.outcome.map(Judgement::of))
 }
 
-#[allow(clippy::disallowed_methods, reason = "how a frame looks depends on the terminal; what it shows does not")]
+#[allow(clippy::disallowed_methods, reason = "the terminal affects a frame's appearance but not its content")]
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
 }
 
-/// Reads `80x24`.
+/// Parses a size such as `80x24`.
 pub(crate) fn size(text: &str) -> Result<Size, String> {
     let (least, most) = (format!("{}x{}", SIZE_MIN.0, SIZE_MIN.1), format!("{SIDE_MAX}x{SIDE_MAX}"));
     let is_number = |side: &str| !side.is_empty() && side.bytes().all(|digit| digit.is_ascii_digit());
     let Some((width, height)) = text.split_once('x').filter(|(width, height)| is_number(width) && is_number(height)) else {
-        return Err(format!("`{text}` is not a size: write WIDTHxHEIGHT, from {least} to {most}, such as 80x24"));
+        return Err(format!("invalid size `{text}`: expected WIDTHxHEIGHT between {least} and {most}, such as 80x24"));
     };
-    // A number with too many digits is too large.
+    // Treat a number that overflows as too large.
     let side = |digits: &str| digits.parse().unwrap_or(u16::MAX);
     let size = Size { width: side(width), height: side(height) };
     if size.width < SIZE_MIN.0 || size.height < SIZE_MIN.1 {
-        Err(format!("{text} is too small: the smallest size is {least}, the largest {most}"))
+        Err(format!("{text} is too small: the size must be between {least} and {most}"))
     } else if size.width > SIDE_MAX || size.height > SIDE_MAX {
-        Err(format!("{text} is too large: the smallest size is {least}, the largest {most}"))
+        Err(format!("{text} is too large: the size must be between {least} and {most}"))
     } else {
         Ok(size)
     }

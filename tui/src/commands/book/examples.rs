@@ -1,4 +1,4 @@
-//! `tribunal book --files`: writes the files that the book's commands name, for readers without the repository.
+//! `tribunal book --files` writes the files that the book's commands use, for readers who do not have the repository.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -10,7 +10,7 @@ use tribunal_tui::files::quoted;
 use crate::commands::problem::Problem;
 use crate::commands::{ExitVerdict, output};
 
-/// Writes them below the folder, at their paths in the repository.
+/// Writes the example files under `folder`, using their paths in the repository.
 pub(super) fn write(folder: &Path) -> Result<ExitVerdict, Problem> {
     let shown = |path: &Path| quoted(&path.display().to_string()).to_string();
     let mut written = 0;
@@ -20,16 +20,17 @@ pub(super) fn write(folder: &Path) -> Result<ExitVerdict, Problem> {
         written += usize::from(is_new);
     }
     let kept = FILES.len() - written;
-    output::line(&format!("The files of the book are below {}: {written} written, {kept} left as they were.", shown(folder)))?;
+    output::line(&format!("The book's example files are in {}: {written} written, {kept} already present and left unchanged.", shown(folder)))?;
     Ok(ExitVerdict::Met)
 }
 
-/// Returns whether the file is new. One that is there stays: the reader may have changed it.
+/// Creates the file and returns `true`, or returns `false` if it already exists. An existing file is never overwritten, because the
+/// reader may have edited it.
 fn write_new(path: &Path, bytes: &[u8]) -> io::Result<bool> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     match File::create_new(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(false),
-        // Half a file would be taken for the reader's own next time.
+        // Remove a partially written file, or the next invocation would mistake it for a file that the reader edited.
         file => file?.write_all(bytes).map(|()| true).inspect_err(|_| drop(fs::remove_file(path))),
     }
 }

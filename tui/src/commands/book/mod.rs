@@ -1,4 +1,4 @@
-//! `tribunal book`: prints a page of the book as plain text, lists the pages, or opens them in a browser.
+//! `tribunal book` prints a page of the book as plain text, lists the pages or opens them in a browser.
 
 mod examples;
 mod text;
@@ -17,22 +17,24 @@ use tribunal_tui::stories::DOOR;
 use super::problem::Problem;
 use super::{ExitVerdict, output};
 
-/// Print a chapter of the book, or the list of chapters; or open the book in a browser.
+/// Print a chapter of the book, list the chapters or open the book in a browser.
 #[derive(Args, Debug)]
 pub(crate) struct Book {
-    /// A chapter such as `06-lost-ack`, `06` or `then-and-now`, or a page of the museum such as `r1`. Without it the chapters are listed.
+    /// The chapter (such as `06-lost-ack`, `06` or `then-and-now`) or museum page (such as `r1`) to print. If omitted, the chapters
+    /// are listed.
     chapter: Option<String>,
-    /// Open the book in the browser, at the chapter if one is given. No network is needed.
+    /// Open the book in a browser, at the given chapter if there is one. No network access is required.
     #[arg(long)]
     open: bool,
-    /// Write the book's web pages into this folder, which is made if it is missing.
-    #[arg(long, value_name = "FOLDER", conflicts_with = "open")]
+    /// Write the book as HTML to this directory, which is created if necessary.
+    #[arg(long, value_name = "DIRECTORY", conflicts_with = "open")]
     html: Option<PathBuf>,
-    /// With --html: the page that runs stories, as seen from the folder, such as ../index.html. Commands get a link to it.
+    /// With --html, link the book's commands to the simulator's web page at this address. A relative address, such as
+    /// ../index.html, is resolved from the output directory.
     #[arg(long, value_name = "ADDRESS", requires = "html")]
     page: Option<String>,
-    /// Write the programs, scenarios and traces that the book's commands name into this folder. Files that are there stay as they are.
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["chapter", "open", "html"])]
+    /// Write the programs, scenarios and traces that the book's commands use to this directory. Existing files are not overwritten.
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["chapter", "open", "html"])]
     files: Option<PathBuf>,
 }
 
@@ -51,7 +53,7 @@ impl Book {
         match (&self.html, page) {
             (Some(folder), _) => {
                 write_site(folder, self.page.as_deref())?;
-                output::print(&format!("The book is in {}", folder.join(first).display()))
+                output::print(&format!("Wrote the book to {}", folder.join(first).display()))
             }
             (None, _) if self.open => super::open::book(&format!("{first}{anchor}")),
             (None, Some((_, page))) => show(&text::plain(page)),
@@ -70,7 +72,7 @@ fn write_site(folder: &Path, page: Option<&str>) -> Result<(), Problem> {
 }
 
 fn contents() -> String {
-    let mut list = format!("The book of Tribunal. `tribunal book 06-lost-ack` prints a chapter.\n\n{DOOR}\n\n");
+    let mut list = format!("The Tribunal book. To read a chapter, run a command such as `tribunal book 06-lost-ack`.\n\n{DOOR}\n\n");
     for entry in book::contents() {
         match entry {
             Entry::Part(title) => list = format!("{}\n\n{title}\n", list.trim_end()),
@@ -81,29 +83,29 @@ fn contents() -> String {
 }
 
 fn unknown(name: &str) -> Problem {
-    let message = format!("there is no chapter `{}` in the book", output::shown(name));
+    let message = format!("the book has no chapter `{}`", output::shown(name));
     let names = PAGES.iter().map(|(name, _)| book::short(name));
-    // Also without the number: `lost-akc` is close to `lost-ack`, not to `06-lost-ack`.
+    // Also compare the names without their numbers, because `lost-akc` is close to `lost-ack` but not to `06-lost-ack`.
     let bare = names.clone().filter_map(|name| name.split_once('-').map(|(_, bare)| bare));
     match nearest(name, names.chain(bare)) {
-        Some(near) => Problem::with_help(message, format!("did you mean `{near}`? `tribunal book` lists the chapters")),
-        None => Problem::with_help(message, "`tribunal book` lists the chapters"),
+        Some(near) => Problem::with_help(message, format!("did you mean `{near}`? Run `tribunal book` to list the chapters")),
+        None => Problem::with_help(message, "run `tribunal book` to list the chapters"),
     }
 }
 
-/// Prints a text; on a terminal through `$PAGER`, if that is set.
+/// Prints `text`, using `$PAGER` if that variable is set and standard output is a terminal.
 fn show(text: &str) -> Result<ExitVerdict, Problem> {
     if std::io::stdout().is_terminal() && page(text) { Ok(ExitVerdict::Met) } else { output::print(text) }
 }
 
-/// Whether a pager has shown the text. Without one that starts, the caller prints it.
-#[allow(clippy::disallowed_methods, reason = "the pager is a setting of the user's terminal")]
+/// Shows `text` in the user's pager. Returns `false` if no pager could be started, in which case the caller prints the text.
+#[allow(clippy::disallowed_methods, reason = "the user configures the pager through the environment")]
 fn page(text: &str) -> bool {
     let pager = std::env::var("PAGER").ok().and_then(|pager| shlex::split(&pager)).unwrap_or_default();
     let Some((program, arguments)) = pager.split_first() else { return false };
     let Ok(mut pager) = Command::new(program).args(arguments).stdin(Stdio::piped()).spawn() else { return false };
     if let Some(mut input) = pager.stdin.take() {
-        // A pager may be closed before it has read everything.
+        // The user may quit the pager before it has read all of the text.
         let _ = input.write_all(text.as_bytes());
     }
     pager.wait().is_ok()

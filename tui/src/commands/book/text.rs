@@ -1,17 +1,17 @@
-//! Markdown as plain text of 80 columns: paragraphs are wrapped, tables are aligned, and marks that only a renderer needs are removed.
+//! Renders Markdown as plain text that is 80 columns wide. Paragraphs are wrapped, tables are aligned and markup is removed.
 //!
-//! Reads what the book uses: headings, paragraphs, lists, quotes, tables, fenced blocks, links, emphasis, and folded answers
-//! (`<details>`). Fenced blocks and code in backticks are never broken, so that a command can be copied.
+//! Only the syntax that the book uses is supported: headings, paragraphs, lists, block quotes, tables, fenced code blocks, links,
+//! emphasis and collapsed answers (`<details>`). Code blocks and inline code are never wrapped, so that commands can be copied.
 
 use unicode_width::UnicodeWidthStr as _;
 
 const WIDTH: usize = 80;
-/// Between two columns of a table.
+/// The separator between two table columns.
 const GAP: &str = "  ";
-/// Stands for a space at which no line may be broken.
+/// A placeholder for a space at which a line must not be broken.
 const FIXED_SPACE: char = '\u{a0}';
 
-/// The text of a page. A terminal cannot fold the answers to questions, so they are at its end.
+/// Renders a page as plain text. The answers to its questions move to the end, because a terminal cannot collapse them.
 pub(super) fn plain(page: &str) -> String {
     let (mut body, mut answers) = (String::new(), String::new());
     let mut is_answer = false;
@@ -54,23 +54,23 @@ fn unfolded(page: &str) -> String {
 #[derive(Debug, Default)]
 struct Text {
     done: String,
-    /// The open paragraph, quote or item of a list.
+    /// The current paragraph, block quote or list item.
     paragraph: WrappedParagraph,
-    /// The rows of the open table.
+    /// The rows of the current table.
     table: Vec<Vec<String>>,
 }
 
 #[derive(Debug, Default)]
 struct WrappedParagraph {
-    /// Before the first line, such as `- `.
+    /// The prefix of the first line, such as `- `.
     first: String,
-    /// Before all others.
+    /// The prefix of each following line.
     others: String,
     words: String,
 }
 
 impl Text {
-    /// Adds a line. Several empty lines become one.
+    /// Appends a line. Consecutive blank lines are merged into one.
     fn line(&mut self, line: &str) {
         if !line.is_empty() || !(self.done.is_empty() || self.done.ends_with("\n\n")) {
             self.done += line;
@@ -78,7 +78,7 @@ impl Text {
         }
     }
 
-    /// Reads a line outside of a fenced block.
+    /// Processes a line that is outside a fenced code block.
     fn markdown(&mut self, line: &str) {
         let start = line.trim_start();
         let indent = " ".repeat(line.len() - start.len());
@@ -86,7 +86,7 @@ impl Text {
             self.end_block();
         } else if let Some((alternative, _)) = start.strip_prefix("![").and_then(|image| image.split_once("](")) {
             self.end_block();
-            self.line(&format!("[picture: {alternative}]"));
+            self.line(&format!("[image: {alternative}]"));
         } else if start.is_empty() {
             self.end_block();
             self.line("");
@@ -118,7 +118,7 @@ impl Text {
         self.line(&underline.repeat(title.width()));
     }
 
-    /// Begins a paragraph, unless one is open.
+    /// Starts a paragraph unless a paragraph is already in progress.
     fn begin(&mut self, first: &str, others: &str) {
         if self.paragraph.words.is_empty() {
             self.paragraph = WrappedParagraph { first: first.to_owned(), others: others.to_owned(), words: String::new() };
@@ -130,7 +130,7 @@ impl Text {
         self.paragraph.words.push('\n');
     }
 
-    /// Ends the open paragraph or table.
+    /// Finishes the current paragraph or table.
     fn end_block(&mut self) {
         let paragraph = std::mem::take(&mut self.paragraph);
         for line in wrapped(&without_marks(&paragraph.words), &paragraph.first, &paragraph.others) {
@@ -142,7 +142,7 @@ impl Text {
     }
 }
 
-/// `- `, `* ` or `12. ` at the beginning of an item.
+/// Returns the list marker (such as `- `, `* ` or `12. `) at the start of `line`.
 fn mark_of_item(line: &str) -> Option<&str> {
     let digits = line.bytes().take_while(u8::is_ascii_digit).count();
     let end = match line.get(digits..)? {
@@ -153,7 +153,8 @@ fn mark_of_item(line: &str) -> Option<&str> {
     line.get(..end)
 }
 
-/// The text without the marks of strong emphasis. A link to another page is followed by the name of that page, one to a site by its address.
+/// Removes bold markers and link syntax. The text of a link is followed by the page name for an internal link, or by the URL for an
+/// external link.
 fn without_marks(text: &str) -> String {
     let mut plain = String::new();
     let mut rest = text;
@@ -179,7 +180,7 @@ fn without_marks(text: &str) -> String {
                 }
                 None => plain.push('['),
             },
-            // Single stars stay: the glossary tells two kinds of text apart by them.
+            // Single asterisks are kept, because the glossary uses them to distinguish two kinds of text.
             '*' if after.starts_with('*') => rest = after.trim_start_matches('*'),
             _ => plain.push(letter),
         }
@@ -187,14 +188,14 @@ fn without_marks(text: &str) -> String {
     plain
 }
 
-/// The words and the target of a link after its `[`, and what follows it.
+/// Parses a link after its opening `[`. Returns the link text, the target and the remaining input.
 fn link(text: &str) -> Option<(&str, &str, &str)> {
     let (words, after) = text.split_once("](")?;
     let (target, end) = after.split_once(')')?;
     (!words.contains(['[', ']'])).then_some((words, target, end))
 }
 
-/// Where a link leads, as a reader of the terminal can use it.
+/// Formats a link target in a form that is useful in a terminal.
 fn address_of(target: &str) -> String {
     let file = target.split('#').next().unwrap_or_default();
     match file.strip_suffix(".md") {
@@ -206,7 +207,7 @@ fn address_of(target: &str) -> String {
     }
 }
 
-/// Breaks a text at spaces into lines of at most [`WIDTH`] columns. A longer word has a line of its own.
+/// Wraps `text` at spaces into lines of at most [`WIDTH`] columns. A word that exceeds the width is placed on a separate line.
 fn wrapped(text: &str, first: &str, others: &str) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = first.to_owned();
@@ -228,13 +229,14 @@ fn wrapped(text: &str, first: &str, others: &str) -> Vec<String> {
     lines.into_iter().map(|line| line.replace(FIXED_SPACE, " ")).collect()
 }
 
-/// The cells of a row without its first `|`.
+/// Splits a table row, given without its leading `|`, into cells.
 fn cells(row: &str) -> Vec<String> {
     let row = row.trim_end().trim_end_matches('|').replace("\\|", "\u{0}");
     row.split('|').map(|cell| without_marks(cell.trim()).replace('\u{0}', "|")).collect()
 }
 
-/// The lines of a table. One that is too wide becomes a list: for each row the cells below each other, each with the head of its column.
+/// Renders a table. A table that is too wide is rendered as a list, with each cell on a separate line and labeled with its column
+/// header.
 fn table(rows: &[Vec<String>]) -> Vec<String> {
     let Some((head, rows)) = rows.split_first() else { return Vec::new() };
     let is_content =
@@ -258,7 +260,7 @@ fn table(rows: &[Vec<String>]) -> Vec<String> {
     head.chain(rows.into_iter().map(aligned)).collect()
 }
 
-/// A row of a wide table.
+/// Renders one row of a wide table as a list item.
 fn listed(head: &[String], row: &[String]) -> Vec<String> {
     let mut lines = Vec::new();
     for (column, (head, cell)) in head.iter().zip(row).enumerate().filter(|(_, (_, cell))| !cell.is_empty()) {

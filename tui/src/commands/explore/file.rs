@@ -1,4 +1,5 @@
-//! The file of `explore --results`: written while a search goes on, continued after a stop, and read by `merge`.
+//! The results file of `explore --results`. A search appends to the file as it runs and can resume from it after an interruption.
+//! `tribunal merge` reads these files.
 
 use std::fs::{File, OpenOptions};
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -10,24 +11,26 @@ use super::results::{Head, line_of, read_line};
 use crate::commands::problem::Problem;
 use crate::commands::stopwatch::Stopwatch;
 
-/// A line has the runs of about a second.
+/// The interval between writes. Each line therefore covers about one second of runs.
 const INTERVAL_US: u64 = 1_000_000;
-/// A line is at most this long: a second of runs, each with failures of a few hundred letters.
+/// The maximum length of a line in bytes. The limit allows for one second of runs that each report failures of a few hundred
+/// characters.
 const LINE_MAX: u64 = 64 << 20;
 
-/// A file that a search writes its results to.
+/// The file to which a search appends its results.
 pub(crate) struct ResultsFile {
     path: PathBuf,
     file: File,
-    /// The results that were there before.
+    /// The results that the file already contained when it was opened.
     former: Batch,
-    /// Not written yet.
+    /// The results that have not been written yet.
     waiting: Batch,
     since: Stopwatch,
 }
 
 impl ResultsFile {
-    /// Makes the file, or goes on behind the results of the same search: a machine may be taken away at any time.
+    /// Creates the file, or opens it for appending if it contains results of the same search. Resuming matters because a machine
+    /// can be preempted at any time.
     pub(crate) fn open(path: &Path, head: &Head) -> Result<Self, Problem> {
         let name = path.display();
         let cannot = |error: std::io::Error| Problem::new(format!("cannot write {name}: {error}"));
@@ -37,10 +40,10 @@ impl ResultsFile {
         if is_there {
             let read = read(path)?;
             if !read.head.is_like(head) || read.head.shard != head.shard {
-                let help = "choose another file, or delete this one";
-                return Err(Problem::with_help(format!("{name} has the results of another search"), help));
+                let help = "choose a different file, or delete the existing file";
+                return Err(Problem::with_help(format!("{name} contains the results of a different search"), help));
             }
-            // A line that was cut off in the middle has no results.
+            // Discard a partially written last line.
             file.set_len(read.whole).map_err(cannot)?;
             former = read.batch;
         } else {
@@ -59,7 +62,7 @@ impl ResultsFile {
         if self.since.elapsed().0 < INTERVAL_US && last.failures.is_empty() { Ok(()) } else { self.finish() }
     }
 
-    /// Writes what is waiting.
+    /// Writes the pending results.
     pub(crate) fn finish(&mut self) -> Result<(), Problem> {
         self.since = Stopwatch::start();
         let waiting = std::mem::take(&mut self.waiting);
@@ -71,13 +74,13 @@ impl ResultsFile {
     }
 }
 
-/// What a file has.
+/// The contents of a results file.
 pub(crate) struct ReadResults {
     pub(crate) head: Head,
     pub(crate) batch: Batch,
-    /// The seeds that were to run, by all shards together.
+    /// The ranges of seeds that were planned, across all shards.
     pub(crate) ranges: Vec<[u64; 2]>,
-    /// The length of its whole lines.
+    /// The total length of the file's complete lines, in bytes.
     whole: u64,
     pub(crate) notes: Vec<String>,
 }
@@ -93,7 +96,7 @@ pub(crate) fn read(path: &Path) -> Result<ReadResults, Problem> {
     };
     let mut whole = next(&mut line)? as u64;
     let head: Head = serde_json::from_slice(&line).map_err(|_| {
-        Problem::with_help(format!("{name} has no results of a search"), "`tribunal explore SCENARIO --results FILE` writes them")
+        Problem::with_help(format!("{name} is not a results file"), "create a results file with `tribunal explore SCENARIO --results FILE`")
     })?;
     let mut read = ReadResults {
         ranges: head.seeds.into_iter().filter(|[from, to]| from < to).collect(),
@@ -108,14 +111,14 @@ pub(crate) fn read(path: &Path) -> Result<ReadResults, Problem> {
             break;
         }
         if !line.ends_with(b"\n") {
-            read.notes.push(format!("the last line of {name} is not whole: that search was stopped while it wrote"));
+            read.notes.push(format!("the last line of {name} is incomplete, because the search was stopped while writing it"));
             break;
         }
         let text = String::from_utf8_lossy(&line);
         let runs =
-            read_line(text.trim_end()).map_err(|error| Problem::new(format!("line {number} of {name} is damaged: {error}")))?;
+            read_line(text.trim_end()).map_err(|error| Problem::new(format!("line {number} of {name} is corrupt: {error}")))?;
         if !runs.done.is_disjoint(&read.batch.done) {
-            return Err(Problem::new(format!("line {number} of {name} has runs that an earlier line has as well")));
+            return Err(Problem::new(format!("line {number} of {name} repeats runs from an earlier line")));
         }
         read.batch.add(&runs);
         whole += length;

@@ -1,6 +1,7 @@
-//! `tribunal explore`: runs a scenario with many seeds on all cores, and prints each distinct failure.
+//! `tribunal explore` runs a scenario with many seeds on all cores and prints each distinct failure.
 //!
-//! `report`: the text · `results`: the same as JSON, and the lines of a file that `merge` joins · `file`: writes and continues such a file.
+//! `report` formats the results as text. `results` formats them as JSON, including the lines of the files that `tribunal merge`
+//! combines. `file` writes and resumes those files.
 
 pub(crate) mod file;
 pub(crate) mod report;
@@ -29,39 +30,41 @@ use super::source::{Changes, find, seeds};
 use super::stopwatch::Stopwatch;
 use super::{ExitVerdict, output};
 
-/// More than any search runs.
+/// The number of seeds in an open-ended search. No search ever reaches this limit.
 const SEEDS_MAX: u64 = 1 << 40;
 
-/// Run many seeds; print distinct failures with the commands that reproduce them.
+/// Run a scenario with many seeds, and print each distinct failure with the command that reproduces it.
 #[derive(Args, Debug)]
 pub(crate) struct Explore {
-    /// A file, or the name of an embedded scenario such as storm.
+    /// A scenario file, or the name of a built-in scenario such as storm.
     scenario: String,
-    /// The seeds, B excluded. Default: 0..100, or with `--time` as many as there is time for.
+    /// The seeds to run, from A up to but not including B. Defaults to 0..100, or to as many seeds as fit in the limit set by
+    /// `--time`.
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     seeds: Option<std::ops::Range<u64>>,
-    /// Begin no run after this time, as in 10m.
+    /// Stop starting new runs after this much time, such as 10m.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     time: Option<std::time::Duration>,
-    /// The number of parallel runs; default: the number of cores.
+    /// The number of runs to execute in parallel. Defaults to the number of cores.
     #[arg(long)]
     jobs: Option<usize>,
-    /// Run only a part of the seeds: `0/4` is the first of four parts.
+    /// Run only one shard of the seeds. For example, `0/4` is the first of four shards.
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<Shard>,
     /// Stop at the first failure.
     #[arg(long)]
     until_failure: bool,
-    /// Make one run of each kind of failure small, and write it to the file CHECK.toml in this folder.
-    #[arg(long, value_name = "FOLDER", num_args = 0..=1, default_missing_value = ".")]
+    /// Shrink one run for each kind of failure, and write the result to CHECK.toml in this directory.
+    #[arg(long, value_name = "DIRECTORY", num_args = 0..=1, default_missing_value = ".")]
     shrink: Option<PathBuf>,
-    /// Also write the results to a file, for `tribunal merge`. If it has results of this search, go on behind them.
+    /// Also write the results to this file, for `tribunal merge`. If the file already contains results of the same search, the
+    /// search resumes from them.
     #[arg(long, value_name = "FILE")]
     results: Option<PathBuf>,
-    /// Print all rare situations, and in how many runs they were reached.
+    /// Print every coverage point with the number of runs that reached it.
     #[arg(long = "coverage", alias = "marks")]
     marks: bool,
-    /// One JSON object instead of text.
+    /// Print the results as a JSON object.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -80,7 +83,8 @@ impl Explore {
         let former = file.as_mut().map(ResultsFile::take_former).unwrap_or_default();
         let bar = Bar::new(!self.json, plan.count());
         let started = Stopwatch::start();
-        // The runs in progress end, and what was found until then is printed. A second Ctrl-C ends the program at once.
+        // After the first Ctrl-C, the runs in progress finish and the results so far are printed. A second Ctrl-C exits
+        // immediately.
         let is_interrupted = Arc::new(AtomicBool::new(false));
         note_interrupts(&is_interrupted)?;
         let mut stream = Stream::new(self.json);
@@ -117,10 +121,10 @@ impl Explore {
             let report = Report { name: &scenario.name, repeat: &repeat, batch: &batch, rates: Some(rates), has_marks: self.marks };
             report.print()?;
             if is_interrupted.load(Ordering::SeqCst) {
-                output::line(&format!("\nstopped after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
+                output::line(&format!("\ninterrupted after {} of {}", batch.seeds, counted(plan.count(), "seed")))?;
             }
         }
-        // What was found is printed even if the disk is full.
+        // Report a write error only now, so that the results are printed even if the disk is full.
         saved?;
         if let Some(folder) = &self.shrink {
             let mut numbers: BTreeMap<&str, u32> = BTreeMap::new();
@@ -137,7 +141,7 @@ impl Explore {
     }
 
     fn head(&self, scenario: &Scenario, plan: &Plan, repeat: &Repeat) -> Head {
-        // A search that may stop earlier has run all that it was to run.
+        // A search that is allowed to stop early has no planned range, so `merge` never reports its seeds as missing.
         let has_end = self.time.is_none() && !self.until_failure;
         Head {
             explore: scenario.name.clone(),
@@ -151,7 +155,8 @@ impl Explore {
     }
 }
 
-/// Returns the command that shows it; nothing for a count, which no smaller run has.
+/// Shrinks a failure, writes the result to `file` and returns a message with the command that shows it. Returns `None` for a failed
+/// count expectation, which a smaller run cannot reproduce.
 fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Option<String>, Problem> {
     let Ok(small) = failure.shrink(scenario) else { return Ok(None) };
     let folder = file.parent().unwrap_or(Path::new("."));
@@ -159,13 +164,13 @@ fn write_small(scenario: &Scenario, failure: &Failure, file: &Path) -> Result<Op
     written.map_err(|error| Problem::new(format!("cannot write {}: {error}", file.display())))?;
     let size = counted(small.size.events, "event");
     let watch = format!("tribunal watch {}", quoted(&file.display().to_string()));
-    Ok(Some(format!("\n  {} in {size}, not {}:\n  {watch}", failure.check, small.before)))
+    Ok(Some(format!("\n  Shrank the violation of {} to {size} (from {}):\n  {watch}", failure.check, small.before)))
 }
 
 #[cfg(unix)]
 pub(super) fn note_interrupts(flag: &Arc<AtomicBool>) -> Result<(), Problem> {
     use signal_hook::consts::SIGINT;
-    // The order matters: the first signal must not find the flag that it sets itself.
+    // Register the conditional handler first, so that the first signal sees the flag before setting it.
     signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(flag))?;
     signal_hook::flag::register(SIGINT, Arc::clone(flag))?;
     Ok(())
@@ -176,7 +181,8 @@ pub(super) fn note_interrupts(_: &Arc<AtomicBool>) -> Result<(), Problem> {
     Ok(())
 }
 
-/// One JSON object, whose failures are written when they are found: a long search can be watched, and loses nothing when it is stopped.
+/// Prints one JSON object incrementally, writing each failure as soon as it is found. A long search can therefore be monitored, and
+/// no failure is lost if the search is stopped.
 struct Stream {
     is_enabled: bool,
     has_failures: bool,
@@ -206,7 +212,7 @@ impl Stream {
     }
 }
 
-/// A progress bar on standard error, on a terminal only.
+/// A progress bar on standard error. The bar is shown only if standard error is a terminal.
 struct Bar {
     shown: bool,
     total: u64,
@@ -236,9 +242,9 @@ impl Bar {
     }
 }
 
-/// Reads `I/N`, I from 0.
+/// Parses a shard written as `I/N`, where `I` is zero-based.
 fn shard(text: &str) -> Result<Shard, String> {
-    let wrong = || format!("`{text}` is not a part: write I/N, I from 0 and below N");
+    let wrong = || format!("invalid shard `{text}`: expected I/N, where I is between 0 and N - 1");
     let (index, of) = text.split_once('/').ok_or_else(wrong)?;
     let (index, of) = (index.parse().map_err(|_| wrong())?, of.parse().map_err(|_| wrong())?);
     if index < of { Ok(Shard { index, of }) } else { Err(wrong()) }

@@ -1,4 +1,4 @@
-//! The results of many runs as text, from one search or from several that are joined.
+//! Formats the results of one search, or of several merged searches, as text.
 
 use tribunal::event::counted;
 use tribunal::trial::batch::{Batch, Repeats};
@@ -7,15 +7,15 @@ use tribunal_tui::files::quoted;
 use crate::commands::output::line;
 use crate::commands::problem::Problem;
 
-/// More names than this are a table, which `--coverage` prints.
+/// The maximum number of unreached coverage points that the summary names. `--coverage` prints the full table.
 const NAMES_MAX: usize = 12;
 
-/// How a run is repeated.
+/// The information needed to build the command that reproduces a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Repeat {
-    /// The scenario as the user gave it.
+    /// The scenario's name or path, as given on the command line.
     pub(crate) scenario: String,
-    /// The arguments behind the seed.
+    /// The arguments that follow the seed.
     pub(crate) arguments: String,
 }
 
@@ -25,14 +25,14 @@ impl Repeat {
     }
 }
 
-/// What is printed of a search.
+/// The text report of a search.
 pub(crate) struct Report<'a> {
     pub(crate) name: &'a str,
     pub(crate) repeat: &'a Repeat,
     pub(crate) batch: &'a Batch,
-    /// Events and turns per second, if they are known.
+    /// The number of events per second and turns per second, if known.
     pub(crate) rates: Option<(u64, u64)>,
-    /// Whether the whole table of marks is printed.
+    /// Whether to print the full table of coverage points.
     pub(crate) has_marks: bool,
 }
 
@@ -54,19 +54,19 @@ impl Report<'_> {
         self.print_marks()?;
         for kind in batch.kinds() {
             let seeds = counted(number(kind.count), "seed");
-            line(&format!("\n✗ {} in {seeds}, the shortest run with {}:", kind.shortest.check, counted(kind.events, "event")))?;
+            line(&format!("\n✗ {} was violated with {seeds}. The shortest run has {}:", kind.shortest.check, counted(kind.events, "event")))?;
             line(&format!("  {}", kind.shortest.detail))?;
             line(&format!("  {}", repeat.command(kind.shortest.seed)))?;
         }
         self.print_losses()
     }
 
-    /// What no run has come into was not tested.
+    /// Prints the coverage. A coverage point that no run reached was not tested.
     fn print_marks(&self) -> Result<(), Problem> {
         let Self { batch, .. } = *self;
         let missing: Vec<_> = batch.unreached().collect();
         let all = missing.len() + batch.marks.len();
-        let head = format!("  rare situations: {} of {all} reached", batch.marks.len());
+        let head = format!("  coverage points: {} of {all} reached", batch.marks.len());
         if self.has_marks {
             line(&head)?;
             for (mark, (first, runs)) in &batch.marks {
@@ -77,35 +77,35 @@ impl Report<'_> {
         let names: Vec<_> = missing.iter().take(NAMES_MAX).map(|mark| mark.label).collect();
         let more = missing.len().saturating_sub(NAMES_MAX);
         let rest = if more > 0 { format!(" and {more} more (--coverage)") } else { String::new() };
-        let never = if names.is_empty() { String::new() } else { format!("; never {}{rest}", names.join(", ")) };
+        let never = if names.is_empty() { String::new() } else { format!("; not reached: {}{rest}", names.join(", ")) };
         line(&format!("{head}{never}"))
     }
 
-    /// "0 failed" is not the last word while something was lost.
+    /// Prints the losses and other problems that did not fail a run, so that "0 failed" does not hide them.
     fn print_losses(&self) -> Result<(), Problem> {
         let Self { batch, repeat, .. } = *self;
-        let runs = |runs: u64| format!("{} of {}", counted(runs, "run"), batch.seeds);
+        let runs = |runs: u64| format!("{runs} of {}", counted(batch.seeds, "run"));
         for (fault, (first, count)) in &batch.known {
-            line(&format!("\n! {} came upon {fault}. The first:", runs(*count)))?;
+            line(&format!("\n! {} hit a {fault}. The first run:", runs(*count)))?;
             line(&format!("  {}", repeat.command(*first)))?;
         }
         if let Some(first) = batch.spared.first {
             let disks = counted(batch.spared.disks, "disk");
             line(&format!(
-                "\n! {disks} in {} lost nothing, since the last in-sync copy of a partition was there. Random faults spare it; \
-                 `protect = \"none\"` in [chaos] strikes topics with one replica. The first:",
+                "\n! Random faults left {disks} intact in {}, to protect the last in-sync replica of a partition. Set \
+                 `protect = \"none\"` in [chaos] to inject these faults into topics with a single replica. The first run:",
                 runs(batch.spared.runs)
             ))?;
             line(&format!("  {}", repeat.command(first)))?;
         }
         if let Some(first) = batch.refusing.first() {
             let refusing = runs(number(batch.refusing.len()));
-            line(&format!("\n! {refusing} had sends or calls that failed, or never got an answer. The first:"))?;
+            line(&format!("\n! {refusing} had sends or calls that failed or never received a response. The first run:"))?;
             line(&format!("  {}", repeat.command(*first)))?;
         }
         if let Some(worst) = batch.losses.iter().rev().max_by_key(|loss| loss.records) {
             line(&format!(
-                "\n! {} lost acknowledged records, {} at once in the worst; the scenario does not count that as a failure:",
+                "\n! {} lost acknowledged records, which the scenario does not count as a failure. The worst run lost {}:",
                 runs(number(batch.losses.len())),
                 worst.records
             ))?;
@@ -113,11 +113,11 @@ impl Report<'_> {
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
         if let Some(worst) = batch.repeats.iter().rev().max_by_key(|repeats| repeats.stored + repeats.read) {
-            line(&format!("\n! {} had records twice, {} in the worst:", runs(number(batch.repeats.len())), twice(*worst)))?;
+            line(&format!("\n! {} duplicated or reprocessed records. The worst run ({}):", runs(number(batch.repeats.len())), twice(*worst)))?;
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
         if let Some(worst) = batch.waits.iter().rev().max_by_key(|wait| wait.length) {
-            line(&format!("\n! {} had a wait of a second or longer. The longest:", runs(number(batch.waits.len()))))?;
+            line(&format!("\n! {} had a client that waited for one second or longer. The longest wait:", runs(number(batch.waits.len()))))?;
             line(&format!("  {}", worst.detail))?;
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
@@ -130,7 +130,7 @@ fn number(count: usize) -> u64 {
 }
 
 fn twice(worst: Repeats) -> String {
-    let parts = [(worst.stored, "stored again"), (worst.read, "read again")];
+    let parts = [(worst.stored, "duplicated"), (worst.read, "reprocessed")];
     let parts: Vec<String> = parts.iter().filter(|(count, _)| *count > 0).map(|(count, how)| format!("{count} {how}")).collect();
     parts.join(" and ")
 }

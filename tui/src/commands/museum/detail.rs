@@ -1,4 +1,4 @@
-//! One exhibit in detail: its story, the result of each run, what fixes it, and sources.
+//! Prints one exhibit in detail: its description, the result of each run, its fix and its sources.
 
 use std::collections::BTreeSet;
 
@@ -19,32 +19,32 @@ pub(super) fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     for line in wrapped(&scenario.story, WIDTH) {
         output::line(&line)?;
     }
-    output::line("\nWhat goes wrong")?;
+    output::line("\nFaults")?;
     for fault in &scenario.faults {
         output::line(&format!("  {}", fault.text))?;
     }
-    output::line("\nThe same seed, the same faults")?;
+    output::line("\nResults with the same seed and the same faults")?;
     output::line(&side_by_side(exhibit))?;
     print_many(exhibit)?;
     for shown in &exhibit.shown {
         for wrong in shown.differences() {
-            let under = shown.rule.as_ref().map_or("as written".to_owned(), |rule| format!("under {rule}"));
+            let under = shown.rule.as_ref().map_or("original".to_owned(), |rule| format!("with {rule}"));
             output::line(&format!("  ✗ {under}: {wrong}"))?;
         }
     }
     print_loss(exhibit)?;
     if !scenario.fixed_by.is_empty() {
-        output::line("\nWhat ends it")?;
+        output::line("\nFix")?;
         for line in wrapped(&scenario.fixed_by, WIDTH - 2) {
             output::line(&format!("  {line}"))?;
         }
     }
-    output::line("\nSee for yourself")?;
+    output::line("\nTry it")?;
     for command in commands(exhibit) {
         output::line(&format!("  {command}"))?;
     }
     if !scenario.sources.is_empty() {
-        output::line("\nRead more")?;
+        output::line("\nFurther reading")?;
         for source in &scenario.sources {
             output::line(&format!("  {source}"))?;
         }
@@ -52,22 +52,22 @@ pub(super) fn print(exhibit: &Exhibit) -> Result<(), Problem> {
     output::line("")
 }
 
-/// The results for many seeds, with `--seeds`.
+/// Prints the results across many seeds, if `--seeds` was given.
 fn print_many(exhibit: &Exhibit) -> Result<(), Problem> {
     let rows: Vec<_> = exhibit.shown.iter().filter_map(|shown| Some((title(shown), shown.many_result()?))).collect();
     if rows.is_empty() {
         return Ok(());
     }
-    output::line("\nMany seeds, with random latencies")?;
+    output::line("\nResults across many seeds, with random latencies")?;
     let (titles, results) = rows.into_iter().unzip();
     output::line(&table(&[titles, results]))
 }
 
 fn title(shown: &ShownRule) -> String {
-    shown.rule.clone().unwrap_or_else(|| "as written".to_owned())
+    shown.rule.clone().unwrap_or_else(|| "original".to_owned())
 }
 
-/// One column for each run, one row for each check that a run violates and for each expected count.
+/// Returns a table with one column for each run. The table has one row for each violated check and each expected count.
 fn side_by_side(exhibit: &Exhibit) -> String {
     let broken: BTreeSet<&str> = exhibit.shown.iter().flat_map(|shown| shown.violated()).map(|check| check.name).collect();
     let rows = exhibit.shown.first().map(|shown| shown.outcome.checks.as_slice()).unwrap_or_default();
@@ -89,7 +89,7 @@ fn side_by_side(exhibit: &Exhibit) -> String {
     }
     if broken.is_empty() && exhibit.scenario.expect.counts.is_empty() {
         let held = exhibit.shown.iter().map(ShownRule::result);
-        for (column, cell) in columns.iter_mut().zip(std::iter::once("every check".to_owned()).chain(held)) {
+        for (column, cell) in columns.iter_mut().zip(std::iter::once("all checks".to_owned()).chain(held)) {
             column.push(cell);
         }
     }
@@ -98,10 +98,10 @@ fn side_by_side(exhibit: &Exhibit) -> String {
 
 fn cell(shown: &ShownRule, name: &str) -> String {
     let Some(check) = shown.outcome.checks.iter().find(|check| check.name == name) else { return String::new() };
-    if check.status == Status::Violated { format!("✗ violated{}", shown.place(check)) } else { check.status.word().to_owned() }
+    if check.status == Status::Violated { format!("✗ violated{}", shown.place(check)) } else { check.status.label().to_owned() }
 }
 
-/// Aligns columns.
+/// Formats the columns as an aligned table.
 fn table(columns: &[Vec<String>]) -> String {
     let widths: Vec<usize> =
         columns.iter().map(|column| column.iter().map(|cell| cell.chars().count()).max().unwrap_or(0)).collect();
@@ -123,7 +123,7 @@ fn print_loss(exhibit: &Exhibit) -> Result<(), Problem> {
     let Some(shown) = exhibit.shown.first() else { return Ok(()) };
     let named = &exhibit.scenario.expect.violated;
     let Some(check) = shown.violated().into_iter().find(|check| named.iter().any(|name| name == check.name)) else { return Ok(()) };
-    output::line("\nAs written")?;
+    output::line("\nThe original failure")?;
     let again = format!("tribunal run {} --seed {:#x}", exhibit.name, shown.outcome.seed);
     for line in shown.outcome.verdict_with_command(check, Some(&again)).lines() {
         output::line(&format!("  {line}"))?;

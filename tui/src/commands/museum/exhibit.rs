@@ -1,4 +1,4 @@
-//! One exhibit: its runs, and whether each meets the expectations of its file.
+//! Runs one exhibit and compares each of its runs with the expectations in the scenario file.
 
 use std::ops::{ControlFlow, Range};
 
@@ -13,36 +13,36 @@ use tribunal::trial::{self, Outcome, Trial};
 use super::super::problem::Problem;
 
 pub(super) struct Exhibit {
-    /// The name of its file.
+    /// The name of the exhibit's scenario file.
     pub name: &'static str,
-    /// Without a rule.
+    /// The original scenario, with no variant applied.
     pub scenario: Scenario,
-    /// The run as written, then one under each rule.
+    /// The original run, followed by one run for each variant.
     pub shown: Vec<ShownRule>,
 }
 
 pub(super) struct ShownRule {
-    /// `None`: as written.
+    /// The name of the variant, or `None` for the original run.
     pub rule: Option<String>,
-    /// The scenario under that rule.
+    /// The scenario with the variant applied.
     pub scenario: Scenario,
-    /// With its trace.
+    /// The outcome of the run, including its trace.
     pub outcome: Outcome,
-    /// The results for many seeds, with `--seeds`.
+    /// The results across many seeds, if `--seeds` was given.
     pub many: Option<Many>,
 }
 
-/// The results of one scenario for many seeds.
+/// The results of one scenario across many seeds.
 pub(super) struct Many {
     pub seeds: u64,
     /// The number of seeds that met the expectations.
     pub met: u64,
-    /// The lowest seed that did not, and why.
+    /// The lowest seed that did not meet the expectations, and the reason.
     pub first_unmet: Option<(u64, String)>,
 }
 
 impl Exhibit {
-    /// Runs an exhibit as written and under each rule; each also with `seeds`.
+    /// Runs the original scenario and each of its variants. If `seeds` is given, also repeats each run with those seeds.
     pub(super) fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
         let scenario = Scenario::read(text, &format!("{name}.toml"))?;
         let mut shown = vec![ShownRule::of(None, scenario.clone(), seeds)?];
@@ -52,12 +52,12 @@ impl Exhibit {
         Ok(Self { name, scenario, shown })
     }
 
-    /// Whether every run meets its expectations.
+    /// Returns whether every run met its expectations.
     pub(super) fn behaves(&self) -> bool {
         self.shown.iter().all(|shown| shown.differences().is_empty())
     }
 
-    /// The first sentence of its story.
+    /// Returns the first sentence of the exhibit's description.
     pub(super) fn headline(&self) -> &str {
         let story = self.scenario.story.trim();
         story.split_once(". ").map_or(story, |(first, _)| first).trim_end_matches('.')
@@ -71,12 +71,12 @@ impl ShownRule {
         Ok(Self { rule, scenario, outcome, many })
     }
 
-    /// The violated checks that decide the verdict.
+    /// Returns the violated checks that affect the verdict.
     pub(super) fn violated(&self) -> Vec<&CheckResult> {
         self.outcome.checks.iter().filter(|check| is_violated(check) && check.decides).collect()
     }
 
-    /// The result in one line. The violation that the file expects comes first.
+    /// Returns the result in one line, starting with the violation that the scenario expects.
     pub(super) fn result(&self) -> String {
         let violated = self.violated();
         let named = self.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
@@ -84,7 +84,7 @@ impl ShownRule {
         let mut text = match violated.iter().find(|check| named.iter().any(|name| name == check.name)) {
             Some(check) => {
                 let others = violated.len() - 1;
-                let more = if others == 0 { String::new() } else { format!(", and {others} more") };
+                let more = if others == 0 { String::new() } else { format!(" and {others} more") };
                 format!("violated: {}{}{more}", check.name, self.place(check))
             }
             None if !measured.is_empty() => measured,
@@ -96,49 +96,49 @@ impl ShownRule {
         text
     }
 
-    /// The number of seeds that met the expectations, with `--seeds`.
+    /// Describes how many seeds met the expectations. Returns `None` unless `--seeds` was given.
     pub(super) fn many_result(&self) -> Option<String> {
-        let what = if self.rule.is_some() { "holds" } else { "reproduced" };
+        let what = if self.rule.is_some() { "passed" } else { "reproduced" };
         self.many.as_ref().map(|many| format!("{what} with {} of {}", many.met, counted(many.seeds, "seed")))
     }
 
-    /// The counts that the file has expectations for.
+    /// Formats the counts for which the scenario has expectations.
     pub(super) fn measured(&self) -> String {
         let expected = self.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
         let count = |spec: &CountSpec| format!("{} {}", spec.count, self.outcome.counts.by_name(&spec.count).unwrap_or(0));
         expected.iter().map(count).collect::<Vec<_>>().join(", ")
     }
 
-    /// The result of a run under a rule. A rule protects some checks only, so others may be violated.
+    /// Describes the result of a variant. A variant may fix only some checks, so other checks can still be violated.
     fn rule_result(&self, violated: &[&CheckResult]) -> String {
         if violated.is_empty() {
-            return "holds".to_owned();
+            return "passed".to_owned();
         }
         let names: Vec<_> = violated.iter().map(|check| check.name).collect();
         let kept = self.expectation().map(|expectation| expectation.holds.join(", ")).unwrap_or_default();
-        if kept.is_empty() { format!("violated: {}", names.join(", ")) } else { format!("holds: {kept}; not {}", names.join(", ")) }
+        if kept.is_empty() { format!("violated: {}", names.join(", ")) } else { format!("passed: {kept}; violated: {}", names.join(", ")) }
     }
 
-    /// Where a check was first violated: ` at step 1432 (4.213s)`.
+    /// Describes where a check was first violated, for example ` at step 1432 (4.213s)`.
     pub(super) fn place(&self, check: &CheckResult) -> String {
         let Some(step) = check.step else { return String::new() };
         let at = self.outcome.trace.as_ref().and_then(|trace| trace.event(step)).map(|event| event.at);
         at.map_or_else(String::new, |at| format!(" at step {} ({at})", step.0))
     }
 
-    /// The differences from the expectations of the file. With `--seeds` a rule must hold for every seed; the failure itself need not
-    /// occur with every seed, because random latencies may prevent it.
+    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, a variant must pass with every
+    /// seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
     pub(super) fn differences(&self) -> Vec<String> {
         let mut wrong = differences(&self.scenario, &self.outcome);
         let missed = self.outcome.summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.was_missed);
         wrong.extend(missed.map(|fault| format!("the target of this fault matched no process: {}", fault.text)));
         if let Some(Many { first_unmet: Some((seed, what)), .. }) = self.many.as_ref().filter(|_| self.rule.is_some()) {
-            wrong.push(format!("{what}, first: {}", self.command(*seed)));
+            wrong.push(format!("{what}; first failing run: {}", self.command(*seed)));
         }
         wrong
     }
 
-    /// The command that reproduces one of many runs.
+    /// Returns the command that reproduces the run with `seed`.
     fn command(&self, seed: u64) -> String {
         let mut text = format!("tribunal run {} --seed {seed:#x} --randomness seeded", self.scenario.name);
         for (key, value) in &self.scenario.settings {
@@ -202,12 +202,12 @@ fn differences(scenario: &Scenario, outcome: &Outcome) -> Vec<String> {
     let expected = scenario.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
     let found = |name: &str| outcome.checks.iter().any(|check| check.name == name && is_violated(check));
     let mut wrong: Vec<String> =
-        expected.iter().filter(|name| !found(name)).map(|name| format!("{name} should be violated, and is not")).collect();
+        expected.iter().filter(|name| !found(name)).map(|name| format!("{name} was expected to be violated, but it was not")).collect();
     for check in trial::failures(scenario, &outcome.checks) {
-        wrong.push(format!("{} should hold: {}", check.name, check.detail));
+        wrong.push(format!("{} was expected to pass: {}", check.name, check.detail));
     }
     if outcome.met != Some(true) && wrong.is_empty() {
-        wrong.push("the counts are not as expected".to_owned());
+        wrong.push("the counts differ from the expected values".to_owned());
     }
     wrong
 }

@@ -1,6 +1,7 @@
-//! `tribunal museum`: runs famous failures as they happened, and with the settings that prevent them, with the same seed and faults.
+//! `tribunal museum` reproduces well-known Kafka failures. It then reruns each failure with the settings that prevent it, using the
+//! same seed and faults.
 //!
-//! `--seeds` repeats each run with many seeds and random latencies, to show that a rule does not hold by chance.
+//! `--seeds` repeats each run with many seeds and random latencies, to show that a fix does not work only by chance.
 
 mod detail;
 mod exhibit;
@@ -19,15 +20,15 @@ use super::problem::Problem;
 use super::source::{kind_word, seeds};
 use super::{ExitVerdict, output};
 
-/// Run famous failures as they happened, and under the rules that prevent them.
+/// Reproduce well-known Kafka failures, with and without their fixes.
 #[derive(Args, Debug)]
 pub(crate) struct Museum {
-    /// One exhibit, by name or number (r1), in detail.
+    /// The name or number (such as r1) of an exhibit to show in detail.
     name: Option<String>,
-    /// Repeat each run with these seeds, B excluded, and random latencies.
+    /// Repeat each run with random latencies, using the seeds from A up to but not including B.
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     seeds: Option<Range<u64>>,
-    /// One JSON object instead of text.
+    /// Print the results as a JSON object.
     #[arg(long)]
     json: bool,
 }
@@ -65,7 +66,7 @@ impl Museum {
         Ok(if behaving == exhibits.len() { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
 
-    /// All exhibits, or those that the name matches.
+    /// Returns the exhibits that match the given name, or all exhibits if no name was given.
     fn selected(&self) -> Result<Vec<(&'static str, &'static str)>, Problem> {
         let Some(name) = &self.name else { return Ok(MUSEUM.to_vec()) };
         let number = |full: &'static str| full.split_once('-').map_or(full, |(number, _)| number);
@@ -81,7 +82,7 @@ impl Museum {
         let words = MUSEUM.iter().flat_map(|(full, _)| [*full, number(full), bare(full)]);
         let help = match nearest(&lowercase, words) {
             Some(meant) => format!("did you mean `{meant}`?"),
-            None => "`tribunal museum` lists them all".to_owned(),
+            None => "run `tribunal museum` to list the exhibits".to_owned(),
         };
         Err(Problem::with_help(format!("the museum has no exhibit `{name}`"), help))
     }
@@ -89,8 +90,9 @@ impl Museum {
 
 fn opening(count: usize, seeds: Option<&Range<u64>>) -> String {
     let mut text = format!(
-        "The museum: {count} famous failures of Kafka. Each runs as it happened, and then under other rules, with the same \
-         seed and\nthe same faults. `tribunal museum r1` prints one in detail; `tribunal watch r1` shows it step by step.\n"
+        "The museum reproduces {count} well-known Kafka failures, and then reruns each failure with its fixes, \
+         using\nthe same seed and faults. `tribunal museum r1` prints the details of an exhibit, and\n`tribunal watch \
+         r1` steps through it.\n"
     );
     if let Some(seeds) = seeds {
         text += &format!("Every run is repeated with seeds {}..{} and random latencies.\n", seeds.start, seeds.end);
@@ -100,20 +102,20 @@ fn opening(count: usize, seeds: Option<&Range<u64>>) -> String {
 
 fn closing(behaving: usize, all: usize) -> String {
     if behaving == all {
-        format!("{all} of {all} meet their expectations")
+        format!("PASSED: {all} of {all} exhibits behaved as expected.")
     } else {
-        format!("only {behaving} of {all} meet their expectations")
+        format!("FAILED: only {behaving} of {all} exhibits behaved as expected.")
     }
 }
 
-/// An exhibit in the list: its name, kind and first sentence, and the result of each run.
+/// Formats an exhibit for the list, with its name, its kind, its first sentence and the result of each run.
 fn row(exhibit: &Exhibit) -> String {
     let mark = if exhibit.behaves() { '✓' } else { '✗' };
     let mut text = format!("{mark} {}   {}\n", exhibit.name, kind_word(exhibit.scenario.kind));
     for line in wrapped(exhibit.headline(), WIDTH - 4) {
         text += &format!("    {line}\n");
     }
-    let under = |shown: &ShownRule| shown.rule.as_ref().map_or("as written".to_owned(), |rule| format!("under {rule}"));
+    let under = |shown: &ShownRule| shown.rule.as_ref().map_or("original".to_owned(), |rule| format!("with {rule}"));
     let width = exhibit.shown.iter().map(|shown| under(shown).chars().count()).max().unwrap_or(0);
     for shown in &exhibit.shown {
         text += &format!("      {:<width$}  {}\n", under(shown), shown.result());

@@ -1,10 +1,10 @@
-//! A served cluster on a thread of its own, which does jobs for the main thread between its turns. So a command that waits in one cluster
-//! does not hold up the clients of the other.
+//! Runs a served cluster on a dedicated thread, which executes jobs for the main thread between simulator turns. A command that
+//! waits in one cluster therefore does not block the other cluster's clients.
 
 #![allow(
     clippy::disallowed_types,
     clippy::disallowed_methods,
-    reason = "two clusters run beside each other, by the clock of the wall"
+    reason = "the two clusters run concurrently in wall-clock time"
 )]
 
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,33 +20,33 @@ use tribunal_serve::{Caller, Host, Opened, OtherCluster};
 
 use crate::commands::problem::Problem;
 
-/// What a thread keeps of its cluster.
+/// The cluster state that a thread owns.
 pub(in crate::commands) trait Hosted: 'static {
     fn live(&mut self) -> &mut Live;
 }
 
-/// `None` ends the thread.
+/// A job for a cluster's thread. Sending `None` stops the thread.
 type Job<S> = Option<Box<dyn FnOnce(&mut S) + Send>>;
 
-/// A moment on the clock of the wall, and the time of a world at it.
+/// A wall-clock instant and the corresponding simulated time.
 type Clock = (std::time::Instant, Instant);
 
-/// The way to the thread of a cluster.
+/// The queue through which jobs are sent to a cluster's thread.
 struct JobQueue<S> {
     jobs: Sender<Job<S>>,
-    /// Known when its brokers listen.
+    /// The handle that wakes the thread. It is set once the cluster's brokers are listening.
     caller: OnceLock<Caller>,
 }
 
 impl<S> JobQueue<S> {
     fn push(&self, job: Job<S>) {
-        // Who waits for the result learns that the thread has ended.
+        // If the thread has exited, the caller finds out when it waits for the result.
         let _ = self.jobs.send(job);
         self.caller.get().into_iter().for_each(Caller::call);
     }
 }
 
-/// What the host of a cluster needs to be one of two.
+/// One cluster's end of the link between two clusters.
 pub(in crate::commands) struct LineEnd {
     name: String,
     other: String,
@@ -56,11 +56,11 @@ pub(in crate::commands) struct LineEnd {
 }
 
 impl LineEnd {
-    /// Waits until the other cluster has started, too. `now`: the time of this world.
+    /// Waits until the other cluster has also started, and then links `host` to it. `now` is this cluster's simulated time.
     pub(in crate::commands) fn connect(self, host: &mut Host, now: Instant) {
         let Self { name, other, is_crossed, on_fault, clocks: (tell, hear) } = self;
         let own = (std::time::Instant::now(), now);
-        // A cluster that could not start says nothing, and the command ends with its problem.
+        // If the other cluster failed to start, it sends nothing, and the command exits with that cluster's error.
         let _ = tell.send(own);
         let theirs = hear.recv().unwrap_or(own);
         host.join(&name, OtherCluster { name: other, is_crossed, on_fault }, (own.0.max(theirs.0), own.1.max(theirs.1)));
@@ -70,10 +70,10 @@ impl LineEnd {
 pub(in crate::commands) struct ClusterThread<S> {
     pub(in crate::commands) name: String,
     pub(in crate::commands) opened: Opened,
-    /// Shared by both: an application has come over the line, in either direction.
+    /// Whether an application has used the link in either direction. Both clusters share this flag.
     is_crossed: Arc<AtomicBool>,
     is_over: Arc<AtomicBool>,
-    /// Ends the thread when the cluster is dropped.
+    /// Stops the thread when the cluster is dropped.
     worker: Worker<S>,
 }
 
@@ -85,14 +85,14 @@ struct Worker<S> {
 impl<S> Drop for Worker<S> {
     fn drop(&mut self) {
         self.queue.push(None);
-        // A thread that has panicked has said so.
+        // If the thread panicked, it has already printed the panic message.
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 
-/// Starts both clusters. Each of `starts` runs on the thread of its cluster, since the parts of a session stay on one.
+/// Starts both clusters. Each function in `starts` runs on its cluster's thread, because a session cannot move between threads.
 ///
-/// Errors: those of the first cluster that cannot start.
+/// Returns the error of the first cluster that fails to start.
 pub(in crate::commands) fn start_both<S: Hosted, F>(pair: &[Scenario; 2], starts: [F; 2]) -> Result<[ClusterThread<S>; 2], Problem>
 where
     F: FnOnce(LineEnd) -> Result<(S, Opened), Problem> + Send + 'static,
@@ -116,18 +116,20 @@ where
     Ok([west()?, east()?])
 }
 
-/// Lets each fault of the line in a scenario strike in the other cluster, too, when it strikes in its own.
+/// Returns a callback that injects each of the scenario's inter-cluster link faults into the other cluster when the fault fires in
+/// this cluster.
 fn pass_on_faults<S: Hosted>(scenario: &Scenario, other: Arc<JobQueue<S>>) -> Box<dyn Fn(FaultIndex) + Send> {
     let faults = scenario.line_faults();
     Box::new(move |fault| {
         if let Some(keys) = faults.get(&fault).cloned() {
-            // The reader has accepted the same keys for this end, and both ends know both names.
+            // The keys are valid for the other cluster, because the parser accepted them for this cluster and both clusters know
+            // both names.
             other.push(Some(Box::new(move |state: &mut S| drop(state.live().fault(&keys, None)))));
         }
     })
 }
 
-/// Returns what waits until the brokers listen.
+/// Spawns a cluster's thread. Returns a function that waits until the brokers are listening.
 fn spawn<S: Hosted, F>(
     end: LineEnd,
     start: F,
@@ -150,7 +152,7 @@ where
     });
     let worker = Worker { queue, thread: Some(thread) };
     move || {
-        let opened = started.recv().map_err(|_| Problem::new(format!("{name} has ended at its start")))??;
+        let opened = started.recv().map_err(|_| Problem::new(format!("cluster {name} stopped during startup")))??;
         Ok(ClusterThread { name, opened, is_crossed, is_over, worker })
     }
 }
@@ -165,19 +167,19 @@ fn run<S: Hosted>(mut state: S, caller: &Caller, jobs: &Receiver<Job<S>>, is_ove
         state.live().serve();
     }
     is_over.store(true, Ordering::Relaxed);
-    // It can still say why, and save its session.
+    // Keep executing jobs, so that the cluster can still report why it stopped and save its session.
     jobs.iter().map_while(|job| job).for_each(|job| job(&mut state));
 }
 
 impl<S> ClusterThread<S> {
-    /// Does a job on the thread of the cluster, and waits for its result. Errors: the thread has ended.
+    /// Executes `job` on the cluster's thread and waits for the result. Returns an error if the thread has exited.
     pub(in crate::commands) fn ask<R: Send + 'static>(&self, job: impl FnOnce(&mut S) -> R + Send + 'static) -> Result<R, Problem> {
         let (done, result) = sync_channel(1);
         self.worker.queue.push(Some(Box::new(move |state: &mut S| drop(done.send(job(state))))));
-        result.recv().map_err(|_| Problem::new(format!("the cluster {} has ended", self.name)))
+        result.recv().map_err(|_| Problem::new(format!("cluster {} has stopped", self.name)))
     }
 
-    /// Whether the cluster cannot run on.
+    /// Returns whether the cluster has stopped and cannot continue.
     pub(in crate::commands) fn is_over(&self) -> bool {
         self.is_over.load(Ordering::Relaxed) || self.worker.thread.as_ref().is_none_or(JoinHandle::is_finished)
     }
@@ -187,7 +189,7 @@ impl<S> ClusterThread<S> {
     }
 }
 
-/// Lets the main thread rest until it is called, or until it is time to look after the clusters.
+/// Parks the main thread until it is woken or until the clusters need to be polled again.
 pub(in crate::commands) fn rest() {
     std::thread::park_timeout(std::time::Duration::from_millis(100));
 }

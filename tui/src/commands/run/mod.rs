@@ -26,19 +26,19 @@ use report::{Events, Report};
 pub(crate) struct Run {
     #[command(flatten)]
     options: ScenarioOptions,
-    /// What executes the run; every host gives the same run.
+    /// The host that executes the run. Every host produces the same run.
     #[arg(long, value_enum, default_value_t = HostChoice::Plain)]
     host: HostChoice,
     /// Save the trace to this file.
     #[arg(long, value_name = "FILE")]
     trace: Option<PathBuf>,
-    /// Write Kafka's own metrics over the run to this file, as comma-separated values: a sample each 100 ms.
+    /// Write Kafka's metrics to this file as CSV, sampled every 100 ms.
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
-    /// Write what the clients called and were answered to this file, as Jepsen's tests of Kafka do (EDN).
+    /// Write the history of client calls and their results to this file, in the EDN format of Jepsen's Kafka tests.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
-    /// One JSON object instead of text.
+    /// Print the result as a JSON object.
     #[arg(long)]
     json: bool,
     /// Print only the trace hash and the result.
@@ -56,24 +56,24 @@ pub(crate) struct Run {
     /// Print the long report with every event.
     #[arg(long, conflicts_with_all = ["quiet", "json"])]
     all: bool,
-    /// Warnings count as failures.
+    /// Treat warnings as failures.
     #[arg(long)]
     strict: bool,
-    /// Also run the scenario under each of its `[[rules]]`.
+    /// Also run each of the scenario's variants (`[[rules]]`).
     #[arg(long)]
     rules: bool,
 }
 
-/// A time-out is usually longer than this, so that what it causes shows.
+/// The sampling interval for `--metrics`. Most timeouts are longer, so their effects are visible in the samples.
 const METRICS_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub(crate) enum HostChoice {
-    /// A plain loop.
+    /// Run the simulation in a plain loop.
     Plain,
-    /// The same loop in one madsim task.
+    /// Run the simulation loop in a single madsim task.
     Inline,
-    /// Each process is a madsim node.
+    /// Run each process as a madsim node.
     Nodes,
 }
 
@@ -105,14 +105,14 @@ impl Run {
     fn one(&self, scenario: &Scenario) -> Result<ExitVerdict, Problem> {
         let seed = self.options.seed.unwrap_or(scenario.seed);
         let keep_trace = self.trace.is_some() || self.metrics.is_some() || self.history.is_some() || !(self.quiet || self.json);
-        // What distances cost is measured in the events.
+        // The latencies between regions are measured from the trace's events.
         let keep_trace = keep_trace || (self.json && !scenario.geography.regions.is_empty());
         let host = available(self.host);
         let started = Stopwatch::start();
         let outcome = Trial::of(scenario).host(host).keep_trace(keep_trace).with_client_summary().run(seed);
         let wall_us = started.elapsed().0;
         if let Some(missed) = outcome.summary.faults.iter().find(|fault| !fault.is_random && fault.effect.was_missed) {
-            let help = "a role is resolved at the time of the fault, from the newest committed metadata";
+            let help = "a role is resolved when the fault fires, using the latest committed metadata";
             return Err(Problem::with_help(format!("the target of this fault matched no process: {}", missed.text), help));
         }
         if let (Some(path), Some(trace)) = (&self.trace, &outcome.trace) {
@@ -121,7 +121,7 @@ impl Run {
         if let (Some(path), Some(trace)) = (&self.metrics, &outcome.trace) {
             let samples = metrics::sample_with(&trace.events, METRICS_INTERVAL, &scenario.promises().read_committed);
             let written = files::replace(path, &metrics::to_csv(&samples, &trace.names()));
-            written.map_err(|error| Problem::new(format!("{}: cannot be written: {error}", path.display())))?;
+            written.map_err(|error| Problem::new(format!("cannot write {}: {error}", path.display())))?;
         }
         if self.json {
             let mut told = json::of_run(scenario, &outcome, wall_us);
@@ -134,7 +134,7 @@ impl Run {
         } else {
             self.print(scenario, &outcome)?;
         }
-        // After the verdict, which a full disk does not take away.
+        // Write the history last, so that the verdict is printed even if the disk is full.
         if let (Some(path), Some(trace)) = (&self.history, &outcome.trace) {
             history::write(path, &trace.events, &scenario.drawn(seed).promises())?;
         }
@@ -155,7 +155,8 @@ impl Run {
     }
 }
 
-/// A build without `--cfg madsim` has only the plain loop, which gives the same run.
+/// Returns the requested host if it is available. A build without `--cfg madsim` falls back to the plain loop, which produces the
+/// same run.
 fn available(host: HostChoice) -> HostKind {
     match HostKind::from(host).available() {
         Ok(host) => host,

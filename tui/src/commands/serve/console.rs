@@ -1,4 +1,4 @@
-//! What the lines of the prompt and of the control port are for: one cluster, or two.
+//! The interface through which the shell and the control port send commands to one or two clusters.
 
 use std::path::Path;
 
@@ -7,17 +7,17 @@ use tribunal_tui::prompt::{Completer, LineReply, PromptSession};
 use crate::commands::problem::Problem;
 
 pub(super) trait Console {
-    /// Lets the clusters run, at most until the next call.
+    /// Runs the clusters for a while, returning early if the thread is woken.
     fn serve(&mut self) -> Result<(), Problem>;
-    /// Why they cannot run on.
+    /// Returns the reason why the clusters cannot continue, or `None` if they are still running.
     fn ending(&self) -> Option<String>;
     fn execute(&mut self, line: &str) -> LineReply;
-    /// `keys`: those of a `[[faults]]` table.
+    /// Injects a fault, given as the keys of a `[[faults]]` table.
     fn strike(&mut self, keys: &str) -> LineReply;
     fn reject_line(&mut self, why: &str) -> LineReply;
-    /// The text before the next line on a terminal, and its completions.
+    /// Returns the next prompt for a terminal, and the completer to use with it.
     fn next_prompt(&self) -> (String, Completer);
-    /// Writes the trace of the cluster that the last line was for.
+    /// Saves the trace of the cluster that received the last command.
     fn save_trace(&mut self, file: &Path) -> Result<bool, String>;
 }
 

@@ -1,10 +1,11 @@
-//! `--control`: the prompt of a served cluster for programs. Each line of a connection is a JSON object, and so is its answer.
+//! The control port (`--control`), through which programs send shell commands to a served cluster. Each request and each response
+//! is a JSON object on one line.
 //!
-//! `{"command": "crash b1"}` runs a line of the prompt, `{"fault": "at = …"}` lets a fault of a scenario strike. The answer is
-//! `{"ok": true, "text": "…"}`.
+//! `{"command": "crash b1"}` runs a shell command, and `{"fault": "at = …"}` injects a fault written in the scenario format. The
+//! response has the form `{"ok": true, "text": "…"}`.
 //!
-//! Invariant: it listens on loopback or in the file system alone, and ends a connection whose first line is not JSON. So a page that a
-//! browser shows cannot give commands, since each of its requests begins with HTTP.
+//! Invariant: the control port listens only on the loopback interface or on a Unix socket, and it closes any connection whose first
+//! line is not JSON. A web page in a browser therefore cannot send commands, because its requests start with an HTTP request line.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpListener;
@@ -18,28 +19,28 @@ use tribunal_tui::prompt::{AfterLine, LineReply};
 use super::console::Console;
 use crate::commands::problem::Problem;
 
-/// The longest line.
+/// The maximum length of a request line, in bytes.
 const LINE_MAX: u64 = 1 << 20;
 
-/// What a program asks for.
+/// A control command sent by a program.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum ControlOrder {
-    /// A line of the prompt.
+    /// A shell command.
     Command(String),
-    /// The keys of a `[[faults]]` table, one on each line, without `at`.
+    /// The keys of a `[[faults]]` table, one per line and without `at`.
     Fault(String),
 }
 
-/// An order, and where its answer goes.
+/// A control command and the channel for its response.
 type Asked = (ControlOrder, SyncSender<String>);
 
-/// The orders of all connections.
+/// The control port, which collects the commands from all connections.
 pub(super) struct Control {
     orders: Receiver<Asked>,
-    /// As it was named: a port or a file.
+    /// The TCP address or socket path on which the control port listens.
     pub(super) address: String,
-    /// The file of a socket, which goes with the program.
+    /// The path of the Unix socket, which is removed when the program exits.
     #[cfg(unix)]
     file: Option<std::path::PathBuf>,
 }
@@ -54,9 +55,9 @@ impl Drop for Control {
 }
 
 impl Control {
-    /// Listens at a port of 127.0.0.1, or at a new socket in the file system.
+    /// Listens on a port of 127.0.0.1 or on a new Unix socket.
     ///
-    /// Errors: the port is taken, or the file is there.
+    /// Returns an error if the port is in use or the socket file already exists.
     pub(super) fn open(address: &str, caller: &Caller) -> Result<Self, Problem> {
         let (sender, orders) = channel();
         let failed = |why: std::io::Error| Problem::new(format!("--control {address}: {why}"));
@@ -78,10 +79,10 @@ impl Control {
             Ok(Self { orders, address: address.to_owned(), file: Some(address.into()) })
         }
         #[cfg(not(unix))]
-        Err(Problem::new(format!("--control takes a port, and `{address}` is none")))
+        Err(Problem::new(format!("--control requires a port number on this platform, but got `{address}`")))
     }
 
-    /// Carries out what has been asked for. False for the end of the program.
+    /// Executes the pending control commands. Returns `false` if the program should exit.
     pub(super) fn obey(&self, session: &mut dyn Console) -> bool {
         while let Ok((order, answer)) = self.orders.try_recv() {
             let reply = match order {
@@ -90,10 +91,10 @@ impl Control {
             };
             let LineReply { text, is_error, next } = reply;
             let (is_ok, text) = match next {
-                AfterLine::Watch(_) => (false, "`watch` needs a terminal; `save FILE` keeps the run"),
+                AfterLine::Watch(_) => (false, "`watch` requires a terminal; use `save FILE` to save the run instead"),
                 AfterLine::Continue | AfterLine::Quit => (!is_error, text.as_str()),
             };
-            // A program may leave before its answer.
+            // The program may disconnect before it receives the response.
             let _ = answer.send(json!({ "ok": is_ok, "text": text }).to_string());
             if matches!(next, AfterLine::Quit) {
                 return false;
@@ -103,8 +104,8 @@ impl Control {
     }
 }
 
-/// Takes connections, each on a thread of its own: a program may wait for long between two orders.
-#[allow(clippy::disallowed_methods, reason = "they wait for programs, and no run depends on them")]
+/// Accepts connections and handles each on a separate thread, because a program may be idle for a long time between commands.
+#[allow(clippy::disallowed_methods, reason = "these threads wait for external programs and do not affect any run")]
 fn serve<S: Read + Write + Send + 'static>(
     accept: impl Fn() -> std::io::Result<S> + Send + 'static,
     copy: fn(&S) -> std::io::Result<S>,
@@ -117,7 +118,7 @@ fn serve<S: Read + Write + Send + 'static>(
             let (orders, caller) = (orders.clone(), caller.clone());
             std::thread::spawn(move || {
                 if let Ok(input) = copy(&stream) {
-                    // The connection is lost.
+                    // An error only means that the connection was lost.
                     let _ = talk(BufReader::new(input), stream, &orders, &caller);
                 }
             });
@@ -134,7 +135,7 @@ fn talk(mut input: impl BufRead, mut output: impl Write, orders: &Sender<Asked>,
         let order = match serde_json::from_slice(&line) {
             Ok(order) => order,
             Err(why) => {
-                let text = format!("{why}; a line is {{\"command\": \"crash b1\"}} or {{\"fault\": \"crash = \\\"b1\\\"\"}}");
+                let text = format!("{why}; expected a line such as {{\"command\": \"crash b1\"}} or {{\"fault\": \"crash = \\\"b1\\\"\"}}");
                 return writeln!(output, "{}", json!({ "ok": false, "text": text }));
             }
         };

@@ -1,4 +1,4 @@
-//! The lines of the prompt beside a served cluster. A thread waits for them, and wakes the cluster for each.
+//! Reads shell commands for a served cluster. A background thread waits for input and wakes the cluster for each line.
 
 use std::io::IsTerminal as _;
 use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
@@ -11,23 +11,25 @@ use super::super::shell::input::{NextLine, PipedLines};
 use super::console::Console;
 
 pub(super) enum ConsoleLine {
-    /// Without its line end.
+    /// A line of input, without its line ending.
     Text(String),
-    /// A line that cannot be carried out, with the reason. The next ones can.
+    /// The reason why a line cannot be executed. Later lines are not affected.
     Refused(String),
     End,
 }
 
 pub(super) struct ConsoleLines {
     lines: Option<Receiver<ConsoleLine>>,
-    /// On a terminal: the text and the completions of the next prompt, which comes after the reply to the last line.
+    /// On a terminal, the channel for the next prompt and its completer. The prompt is sent after the reply to the previous line
+    /// has been printed.
     prompts: Option<SyncSender<(String, Completer)>>,
-    /// How the terminal was before the first prompt.
+    /// The terminal settings from before the first prompt.
     #[cfg(unix)]
     terminal: Option<rustix::termios::Termios>,
 }
 
-/// The program may be told to end while a line is edited, and the terminal would then not show what is typed next.
+/// Restores the terminal settings. If the program were terminated while a line is being edited, the terminal would otherwise stop
+/// echoing input.
 #[cfg(unix)]
 impl Drop for ConsoleLines {
     fn drop(&mut self) {
@@ -47,8 +49,8 @@ impl ConsoleLines {
         }
     }
 
-    /// Begins to read standard input.
-    #[allow(clippy::disallowed_methods, reason = "it waits for input, and no run depends on it")]
+    /// Starts reading standard input.
+    #[allow(clippy::disallowed_methods, reason = "the thread waits for input and does not affect any run")]
     pub(super) fn read(caller: &Caller, session: &dyn Console) -> Self {
         let (sender, lines) = channel();
         let caller = caller.clone();
@@ -84,17 +86,17 @@ impl ConsoleLines {
         self.lines.as_ref().and_then(|lines| lines.try_recv().ok())
     }
 
-    /// The reply to a line is printed: the next one may be typed.
+    /// Shows the next prompt. Call this method after printing the reply to a line.
     pub(super) fn answered(&self, session: &dyn Console) {
         self.next_prompt(session)();
     }
 
-    /// Lets the next line be typed when it is called, from any thread.
+    /// Returns a function that shows the next prompt and can be called from any thread.
     pub(super) fn next_prompt(&self, session: &dyn Console) -> impl FnOnce() + Send + use<> {
         let prompt = self.prompts.clone().map(|prompts| (prompts, session.next_prompt()));
         move || {
             if let Some((prompts, next)) = prompt {
-                // The thread ends with the input, and then there is no next line.
+                // The reader thread exits at the end of the input, after which no prompt is needed.
                 let _ = prompts.send(next);
             }
         }
@@ -118,7 +120,7 @@ fn read_pipe(lines: &Sender<ConsoleLine>, caller: &Caller) {
         }
         caller.call();
     }
-    // The receiver is gone when the program ends.
+    // The receiver is dropped when the program exits.
     let _ = lines.send(ConsoleLine::End);
     caller.call();
 }
@@ -128,7 +130,7 @@ fn edit_lines(lines: &Sender<ConsoleLine>, prompts: &Receiver<(String, Completer
     while let Ok((prompt, completer)) = prompts.recv() {
         let line = match editor.read(&prompt, completer) {
             Ok(Edited::Line(line)) => ConsoleLine::Text(line),
-            // Ctrl-C and Ctrl-D both end the program, as Ctrl-C does without a prompt.
+            // Both Ctrl-C and Ctrl-D exit the program, just as Ctrl-C does when there is no prompt.
             Ok(Edited::Cancelled | Edited::End) | Err(_) => ConsoleLine::End,
         };
         if lines.send(line).is_err() {

@@ -1,7 +1,7 @@
-//! `tribunal serve`: a simulated cluster that any Kafka client can connect to, with the prompt of `tribunal shell` beside it.
+//! `tribunal serve` runs a simulated cluster that any Kafka client can connect to, and accepts the commands of `tribunal shell`.
 //!
-//! The cluster runs on this thread. Another one reads the lines of the prompt, since it waits for them. Two clusters have a thread
-//! each, see `two`.
+//! The cluster runs on the main thread. A separate thread reads the shell commands, because reading blocks. With two clusters, each
+//! cluster has a dedicated thread (see `two`).
 
 mod console;
 mod control;
@@ -34,39 +34,41 @@ use lines::{ConsoleLine, ConsoleLines};
 use security::SecurityOptions;
 use two::TwoClusters;
 
-/// Let Kafka clients connect to a simulated cluster, and crash, cut or pause its brokers under them.
+/// Start a simulated cluster that Kafka clients can connect to, and crash, partition or pause its brokers while the clients run.
 ///
-/// Without a scenario there are three brokers with the settings of Kafka 4.3, except that topics have three replicas by default. The
-/// commands of `tribunal shell` work beside the clients. Ctrl-C ends it.
+/// Without a scenario, the cluster has three brokers with the default settings of Kafka 4.3, except that the default replication
+/// factor is 3. You can enter the commands of `tribunal shell` while clients are connected. Press Ctrl-C to stop the cluster.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Serve {
-    /// A scenario whose cluster, topics and faults are used; its clients are left out.
+    /// The scenario that defines the cluster, its topics and its faults. The scenario's clients are not started.
     scenario: Option<String>,
-    /// The scenario of a second cluster. Commands name both as their scenarios do: crash west/b1, cut west east.
+    /// The scenario for a second cluster. Commands refer to each cluster by its scenario's name, as in `crash west/b1` or
+    /// `cut west east`.
     second: Option<String>,
-    /// The port of the first broker; the others have the next ones. 0: each has any free one. A second cluster begins 100 later, or as in
-    /// 9092,9192.
+    /// The port of the first broker. The other brokers use the following ports, and 0 assigns a free port to each broker. A second
+    /// cluster starts 100 ports higher unless you specify both ports, as in 9092,9192.
     #[arg(long, default_value = "9092", value_delimiter = ',')]
     port: Vec<u16>,
-    /// The address to listen on, which clients are told as well.
+    /// The address to listen on, which is also advertised to clients.
     #[arg(long, default_value = "127.0.0.1")]
     host: String,
-    /// The address that clients are told, behind a proxy or the port mapping of a container: that of the first broker, whose port those of
-    /// the others follow, or one for each with commas. Two clusters have one each.
+    /// The address to advertise to clients that connect through a proxy or a container's port mapping. Give the first broker's
+    /// address, and the other brokers advertise the following ports. Alternatively, give a comma-separated list with one address
+    /// per broker. With two clusters, pass this option once for each cluster.
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Vec<Advertised>,
     #[command(flatten)]
     security: SecurityOptions,
-    /// Read no commands.
+    /// Do not read commands from standard input.
     #[arg(long)]
     no_prompt: bool,
-    /// Take commands from programs, as JSON: at a port of 127.0.0.1 (0: any free one), or at a socket with this file name.
+    /// Accept JSON commands from programs on this port of 127.0.0.1 (0 selects a free port), or on a Unix socket at this path.
     #[arg(long, value_name = "PORT|FILE")]
     control: Option<String>,
-    /// Keep the session for `tribunal replay`, which runs it again without the clients.
+    /// Record the session to this file, so that `tribunal replay` can rerun it without the clients.
     #[arg(long, value_name = "FILE")]
     session: Option<PathBuf>,
-    /// The seed of the simulation, as 0x2a17 or 10775.
+    /// The seed of the simulation, such as 0x2a17 or 10775.
     #[arg(long, default_value = "1", value_parser = source::seed)]
     seed: u64,
 }
@@ -104,7 +106,7 @@ impl Serve {
         ended
     }
 
-    /// Starts a cluster, and lets its brokers listen. `line`: it is one of two.
+    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
     fn open(
         &self,
         scenario: Option<&Scenario>,
@@ -130,14 +132,14 @@ impl Serve {
                 Problem::new(format!("{label}{error}"))
             }
             OpenError::Address(AddressError::Taken { .. } | AddressError::TooFewPorts { .. }) => {
-                Problem::with_help(format!("{label}{error}"), "name another port with --port")
+                Problem::with_help(format!("{label}{error}"), "choose a different port with --port")
             }
         })?;
         if !left_out.is_empty() {
-            output::line(&format!("{label}left out: the scenario's clients {}; yours take their place", left_out.join(", ")))?;
+            output::line(&format!("{label}The scenario's clients ({}) are not started, because your clients replace them.", left_out.join(", ")))?;
         }
         for key in scenario.into_iter().flat_map(without_effect) {
-            output::line(&format!("{label}warning: this key of Kafka has no effect here: {key}"))?;
+            output::line(&format!("{label}warning: this Kafka setting has no effect in the simulator: {key}"))?;
         }
         if let Some(warning) = security::warning(protected.protocol, &self.host).filter(|_| opened.endpoints.is_public()) {
             output::line(&format!("{label}{warning}"))?;
@@ -148,10 +150,11 @@ impl Serve {
         Ok((PromptSession::of(live), opened))
     }
 
-    /// Says that the clusters are ready, and takes commands until the end. Each has what stands before its `bootstrap.servers`.
+    /// Announces that the clusters are ready, and then executes commands until the program exits. Each cluster is paired with the
+    /// prefix to print before its `bootstrap.servers`.
     fn attend(&self, console: &mut dyn Console, caller: &Caller, clusters: &[(&str, &Opened)]) -> Result<ExitVerdict, Problem> {
         let stop = end_on_signal(caller)?;
-        // Before the line that tells scripts to begin.
+        // Open the control port before printing the `ready:` line, which scripts wait for.
         let control = self.control.as_deref().map(|address| Control::open(address, caller)).transpose()?;
         if let Some(control) = &control {
             output::line(&format!("control: {}", output::shown(&control.address)))?;
@@ -162,7 +165,8 @@ impl Serve {
         Self::run(console, caller, &stop, control.as_ref(), &mut lines).map(|()| ExitVerdict::Met)
     }
 
-    /// Serves until it is to end. Errors: the cluster cannot run on, or standard output is closed.
+    /// Serves clients until the program is asked to exit. Returns an error if the cluster cannot continue or if standard output is
+    /// closed.
     fn run(
         session: &mut dyn Console,
         caller: &Caller,
@@ -187,12 +191,12 @@ impl Serve {
         session.ending().map_or(Ok(()), |why| Err(Problem::new(why)))
     }
 
-    /// Runs a line of the prompt. False for the end.
+    /// Executes a line of shell input. Returns `false` if the program should exit.
     fn take(line: ConsoleLine, session: &mut dyn Console, lines: &mut ConsoleLines) -> Result<bool, Problem> {
         let reply = match line {
             ConsoleLine::Text(line) => session.execute(&line),
             ConsoleLine::Refused(why) => session.reject_line(&why),
-            // A script may end before its clients do.
+            // Keep serving at the end of a script, because clients may still be running.
             ConsoleLine::End if !lines.is_terminal() => return Ok(true),
             ConsoleLine::End => return Ok(false),
         };
@@ -202,7 +206,7 @@ impl Serve {
         match reply.next {
             AfterLine::Continue => {}
             AfterLine::Watch(_) => {
-                // A full disk, for one, must not end the cluster.
+                // An error such as a full disk must not stop the cluster.
                 if let Err(problem) = watch(session, lines) {
                     problem.print();
                     lines.answered(session);
@@ -216,7 +220,7 @@ impl Serve {
     }
 }
 
-/// Ends the file of `--session`, and says so.
+/// Finishes the `--session` file and prints where it was saved.
 fn finish_recording(session: &mut PromptSession, file: Option<&Path>) -> Result<(), Problem> {
     match (file, session.finish_recording()) {
         (Some(file), Some(recorded)) => output::line(&replay::recorded(file, recorded.map_err(Problem::new)?)),
@@ -224,33 +228,34 @@ fn finish_recording(session: &mut PromptSession, file: Option<&Path>) -> Result<
     }
 }
 
-/// `label`: the name of one cluster of two.
+/// Prints the pending notes. With two clusters, `label` identifies the cluster.
 fn print_notes(caller: &Caller, label: &str) -> Result<(), Problem> {
     caller.take_notes().iter().try_for_each(|note| output::line(&format!("{label}note: {note}")))
 }
 
-/// The keys of a scenario that change nothing for applications.
+/// Returns the scenario's configuration keys that have no effect on external clients.
 pub(super) fn without_effect(scenario: &Scenario) -> impl Iterator<Item = &String> {
-    // The clients of the scenario are left out, with their keys.
+    // The scenario's clients are not started, so their keys are irrelevant.
     let is_of_client = |key: &str| key.starts_with("producer.") || key.starts_with("consumer.");
     scenario.no_effect.iter().filter(move |key| !HOST_KEYS.contains(&key.as_str()) && *key != MECHANISMS_KEY && !is_of_client(key))
 }
 
-/// Says on standard error what clients have asked for in vain: their own messages seldom tell.
+/// Prints the rejected client requests to standard error, because the clients' own error messages rarely explain the rejection.
 pub(super) fn print_refusals(caller: &Caller) {
     for refusal in caller.take_refusals() {
-        // Nobody reads it, and the cluster goes on.
+        // The cluster keeps running even if standard error is closed.
         let _ = writeln!(std::io::stderr(), "{}", output::shown(&refusal.replace('\n', " ")));
     }
 }
 
-/// Shows the session so far, on a thread of its own: the clients go on meanwhile. The next prompt comes when the screen is closed.
-#[allow(clippy::disallowed_methods, reason = "the screen waits for keys, and the cluster must not")]
+/// Opens the terminal UI for the session so far. The UI runs on a separate thread so that clients are still served, and the next
+/// prompt appears when the UI is closed.
+#[allow(clippy::disallowed_methods, reason = "the terminal UI blocks on keyboard input, which must not block the cluster")]
 fn watch(session: &mut dyn Console, lines: &ConsoleLines) -> Result<(), Problem> {
     let file = std::env::temp_dir().join(format!("tribunal-{}.trace", std::process::id()));
     let saved = session.save_trace(&file);
     let recorded = saved.map_err(Problem::new).and_then(|_| source::open_trace(&file));
-    // It was read, or is not there.
+    // The temporary file has been read, or it was never created.
     drop(std::fs::remove_file(&file));
     let (recorded, prompt) = (recorded?, lines.next_prompt(session));
     std::thread::spawn(move || {
@@ -262,9 +267,9 @@ fn watch(session: &mut dyn Console, lines: &ConsoleLines) -> Result<(), Problem>
     Ok(())
 }
 
-/// Returns a flag that is set by Ctrl-C, by SIGTERM, and when the terminal is closed. A second signal ends the program at once.
+/// Returns a flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed. A second signal exits the program immediately.
 #[cfg(unix)]
-#[allow(clippy::disallowed_methods, reason = "it waits for signals")]
+#[allow(clippy::disallowed_methods, reason = "the thread waits for signals")]
 fn end_on_signal(caller: &Caller) -> Result<Arc<AtomicBool>, Problem> {
     use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 

@@ -1,4 +1,4 @@
-//! Which of two clusters a line of the prompt is for, and what each of them is told.
+//! Routes each shell command to one or both of two clusters, and rewrites the command for each recipient.
 
 use std::path::Path;
 
@@ -7,38 +7,38 @@ use tribunal_tui::prompt::split_words;
 
 use crate::commands::pair::file_of;
 
-/// Commands whose words are all processes.
+/// The commands whose arguments are all processes.
 const OF_PROCESSES: [&str; 6] = ["crash", "power-off", "restart", "stop", "pause", "resume"];
-/// Commands with two sides.
+/// The commands that take the two sides of a network link.
 const OF_LINKS: [&str; 4] = ["cut", "loss", "delay", "heal"];
-/// Commands whose first word is a process.
+/// The commands whose first argument is a process.
 const OF_CLOCKS: [&str; 2] = ["skew", "drift"];
-/// Commands that are the same in both.
+/// The commands that have the same effect in either cluster.
 const OF_NEITHER: [&str; 5] = ["wait", "step", "help", "quit", "exit"];
 
 #[derive(Clone, Debug)]
 pub(super) struct Router {
     pub(super) names: [String; 2],
-    /// The addresses of the brokers of each, with commas.
+    /// The comma-separated broker addresses of each cluster.
     pub(super) bootstraps: [String; 2],
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Route {
-    /// The index of a cluster and its line. The reply is shown as it is.
+    /// The index of one cluster and the line to send to it. The reply is shown unchanged.
     One(usize, String),
-    /// The same for each that is concerned. The replies are shown with the names of their clusters.
+    /// The index and the line for each affected cluster. Each reply is labeled with its cluster's name.
     Each(Vec<(usize, String)>),
 }
 
 impl Router {
-    /// Errors: the line does not say which cluster it is for.
+    /// Routes a line. Returns an error if the line does not identify a cluster.
     pub(super) fn route(&self, line: &str) -> Result<Route, String> {
         let (first, rest) = line.trim_start().split_once(char::is_whitespace).unwrap_or((line.trim(), ""));
         if let Some(index) = self.index_of(first) {
             return Ok(Route::One(index, rest.to_owned()));
         }
-        // Either cluster says what is wrong with a line that has no words.
+        // If the line cannot be split into words, either cluster can report the syntax error.
         let words = split_words(line).unwrap_or_default();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let to_both = || Ok(Route::Each(vec![(0, line.to_owned()), (1, line.to_owned())]));
@@ -61,12 +61,12 @@ impl Router {
         }
     }
 
-    /// The same for the keys of a `[[faults]]` table.
+    /// Routes a fault that is given as the keys of a `[[faults]]` table.
     pub(super) fn route_fault(&self, keys: &str) -> Result<Vec<(usize, String)>, String> {
         let [west, east] = &self.names;
         let has = |text: String| ['"', '\''].iter().any(|quote| keys.contains(&text.replace('"', &quote.to_string())));
         let named = |form: fn(&str) -> String| -> Vec<usize> { (0..2).filter(|index| has(form(self.name(*index)))).collect() };
-        let table: toml::Table = keys.parse().map_err(|error: toml::de::Error| format!("this is not TOML: {}", error.message()))?;
+        let table: toml::Table = keys.parse().map_err(|error: toml::de::Error| format!("invalid TOML: {}", error.message()))?;
         let is_link = ["cut", "loss", "delay", "duplicate"].iter().any(|key| table.contains_key(*key));
         match (&named(|name| format!("\"{name}/"))[..], &named(|name| format!("\"{name}\""))[..]) {
             ([index], _) | ([], [index]) => {
@@ -74,7 +74,8 @@ impl Router {
                 Ok(vec![(*index, keys.replace(&format!("\"{name}/"), "\"").replace(&format!("'{name}/"), "'"))])
             }
             ([], [_, _]) if is_link => Ok(vec![(0, keys.to_owned()), (1, keys.to_owned())]),
-            _ => Err(format!("a fault strikes one cluster or the line: crash = \"{west}/b1\", cut = [\"{west}\", \"{east}\"]")),
+            _ => Err(format!("a fault must target one cluster or the link between the clusters, as in crash = \"{west}/b1\" or cut = \
+             [\"{west}\", \"{east}\"]")),
         }
     }
 
@@ -86,17 +87,17 @@ impl Router {
         self.names.iter().position(|known| known == name)
     }
 
-    /// `west/b1` as the index of its cluster, and `b1`.
+    /// Splits a name such as `west/b1` into the cluster's index and `b1`.
     fn split<'w>(&self, word: &'w str) -> Option<(usize, &'w str)> {
         let (cluster, rest) = word.split_once('/')?;
         Some((self.index_of(cluster)?, rest))
     }
 
-    /// `crash west/b1 east/b2`, `power-off west`.
+    /// Routes a command that targets processes, such as `crash west/b1 east/b2` or `power-off west`.
     fn processes(&self, command: &str, targets: &[&str]) -> Result<Route, String> {
         let mut lines: Vec<(usize, String)> = Vec::new();
         for target in targets {
-            // `stop` takes a name without brackets for that of a consumer.
+            // Wrap the name in `region(…)`, because `stop` interprets a bare name as a consumer.
             let whole = if command == "stop" { format!("region({target})") } else { (*target).to_owned() };
             let found = self.split(target).or_else(|| Some((self.index_of(target)?, whole.as_str())));
             let (index, target) = found.ok_or_else(|| self.which_process(command, target))?;
@@ -108,7 +109,8 @@ impl Router {
         Ok(Route::Each(lines))
     }
 
-    /// `cut west/b1 west/b2,west/b3`, `cut west/b1 east`, `skew west/b1 2h`.
+    /// Routes a command whose processes are all in one cluster, such as `cut west/b1 west/b2,west/b3`, `cut west/b1 east` or
+    /// `skew west/b1 2h`.
     fn within_one(&self, line: &str, words: &[&str]) -> Result<Route, String> {
         let mut clusters = Vec::new();
         let mut bare = |name: &str| {
@@ -124,13 +126,13 @@ impl Router {
                 Ok(Route::Each(vec![(*index, words.iter().map(|word| quoted(word).to_string()).collect::<Vec<_>>().join(" "))]))
             }
             Some(_) => Err(format!(
-                "the servers of two clusters do not talk to each other: `cut {west} {east}` cuts the applications between them, and `cut \
-                 {west}/b1 {east}` those of one broker"
+                "servers in different clusters do not communicate: use `cut {west} {east}` to disconnect all applications \
+                 that cross between the clusters, or `cut {west}/b1 {east}` to disconnect them from one broker"
             )),
         }
     }
 
-    /// The cluster that has the port of `--bootstrap-server`.
+    /// Returns the cluster that listens on the port given in `--bootstrap-server`.
     fn by_address(&self, words: &[&str]) -> Option<usize> {
         let at = words.iter().position(|word| word.starts_with("--bootstrap-server"))?;
         let value = words.get(at)?.split_once('=').map(|(_, value)| value).or_else(|| words.get(at + 1).copied())?;
@@ -141,24 +143,24 @@ impl Router {
 
     fn which(&self, line: &str) -> String {
         let ([west, east], line) = (&self.names, line.trim());
-        format!("there are two clusters: write `{west} {line}` or `{east} {line}`; `help` lists all commands")
+        format!("specify one of the two clusters, as in `{west} {line}` or `{east} {line}`; `help` lists all commands")
     }
 
     fn which_process(&self, command: &str, target: &str) -> String {
         let [west, east] = &self.names;
         let bare = target.split_once('/').map_or(target, |(_, bare)| bare);
-        format!("`{target}` names neither of the two clusters: write `{command} {west}/{bare}` or `{command} {east}/{bare}`")
+        format!("`{target}` does not identify a cluster: use `{command} {west}/{bare}` or `{command} {east}/{bare}`")
     }
 
-    /// What `help` adds.
+    /// Returns the section that is appended to the output of `help`.
     pub(super) fn help(&self) -> String {
         let [west, east] = &self.names;
         [
-            (format!("{west} topics list"), "any command, for one cluster"),
-            (format!("crash {west}/b1"), "a fault of a process of one cluster"),
-            (format!("power-off {west}"), "a fault of all its servers"),
-            (format!("cut {west} {east}"), "cuts the line between them (also: delay, loss)"),
-            ("status, heal, save FILE".to_owned(), "for both"),
+            (format!("{west} topics list"), "run any command in one cluster"),
+            (format!("crash {west}/b1"), "inject a fault into one process"),
+            (format!("power-off {west}"), "inject a fault into all servers of a cluster"),
+            (format!("cut {west} {east}"), "cut the link between the clusters (also delay, loss)"),
+            ("status, heal, save FILE".to_owned(), "apply to both clusters"),
         ]
         .iter()
         .fold("With two clusters:".to_owned(), |text, (form, effect)| format!("{text}\n  {form:<25} {effect}"))
@@ -173,7 +175,7 @@ mod tests {
         Router { names: ["west", "east"].map(str::to_owned), bootstraps: ["h:9092,h:9093", "h:9192,h:9193"].map(str::to_owned) }
     }
 
-    /// The words that each cluster gets.
+    /// Returns the command that each cluster receives.
     fn routed(line: &str) -> Result<Vec<String>, String> {
         let lines = match router().route(line)? {
             Route::One(index, line) => vec![(index, line)],

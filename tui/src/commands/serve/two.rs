@@ -1,4 +1,4 @@
-//! The prompt of two clusters. `routing` says which of them a line is for.
+//! The shell for two clusters. `routing` decides which cluster receives each line.
 
 use std::path::Path;
 
@@ -21,11 +21,11 @@ impl Hosted for PromptSession {
 pub(super) struct TwoClusters {
     pub(super) clusters: [ClusterThread<PromptSession>; 2],
     router: Router,
-    /// The cluster that the last line was for.
+    /// The index of the cluster that received the last line.
     last: usize,
-    /// The next line is for the same cluster: it is the input of a producer.
+    /// Whether the next line is input for a console producer, and therefore goes to the same cluster.
     is_continued: bool,
-    /// The lines before this one that ended with a backslash. Only the whole says which cluster it is for.
+    /// The preceding lines that ended with a backslash. They are buffered because only the complete command can be routed.
     beginning: String,
 }
 
@@ -41,13 +41,14 @@ impl TwoClusters {
         if index == 0 { first } else { second }
     }
 
-    /// Gives a text to one cluster.
+    /// Sends `text` to one cluster. Returns the reply and whether the cluster expects more input for the same command.
     fn tell(&self, index: usize, text: String, run: fn(&mut PromptSession, &str) -> LineReply) -> (LineReply, bool) {
         let replied = self.cluster(index).ask(move |session| (run(session, &text), session.is_within_command()));
-        replied.unwrap_or_else(|_| (refusal(format!("the cluster {} has ended", self.router.name(index))), false))
+        replied.unwrap_or_else(|_| (refusal(format!("cluster {} has stopped", self.router.name(index))), false))
     }
 
-    /// Joins the replies of several clusters. `is_one_enough`: those that fail are left out, unless all do.
+    /// Sends a line to each of several clusters and combines the replies. If `is_one_enough` is set, errors are omitted unless
+    /// every cluster failed.
     fn tell_each(
         &self,
         texts: Vec<(usize, String)>,
@@ -63,12 +64,12 @@ impl TwoClusters {
         LineReply { text, is_error: replies.iter().any(|(_, reply)| reply.is_error), next: AfterLine::Continue }
     }
 
-    /// Says that a fault of the line has nothing to strike, and how an application gets there.
+    /// Returns a note that a fault on the link has no traffic to affect yet, and explains how an application uses the link.
     fn note_of_line(&self) -> String {
         let [west, east] = &self.router.names;
         format!(
-            "\nnote: no application has crossed the line yet. MirrorMaker does, and so does a client of {west} whose client.id begins with \
-             `{east}-`"
+            "\nnote: no application has used the link between the clusters yet. MirrorMaker uses it, and so does any \
+             client of {west} whose client.id starts with `{east}-`"
         )
     }
 }
@@ -89,7 +90,7 @@ impl Console for TwoClusters {
 
     fn ending(&self) -> Option<String> {
         let cluster = self.clusters.iter().find(|cluster| cluster.is_over())?;
-        Some(labelled(&cluster.name, &cluster.ask(|session| session.ending()).unwrap_or_else(|_| "it has ended".to_owned())))
+        Some(labelled(&cluster.name, &cluster.ask(|session| session.ending()).unwrap_or_else(|_| "the cluster has stopped".to_owned())))
     }
 
     fn execute(&mut self, line: &str) -> LineReply {
@@ -144,6 +145,6 @@ impl Console for TwoClusters {
     fn save_trace(&mut self, file: &Path) -> Result<bool, String> {
         let file = file.to_owned();
         let saved = self.cluster(self.last).ask(move |session| Console::save_trace(session, &file));
-        saved.unwrap_or_else(|_| Err("the cluster has ended".to_owned()))
+        saved.unwrap_or_else(|_| Err("the cluster has stopped".to_owned()))
     }
 }

@@ -1,4 +1,4 @@
-//! The line editor of a terminal, with completion, and a history that outlives the session.
+//! The line editor for terminals, with tab completion and a history that persists across sessions.
 
 use std::path::PathBuf;
 
@@ -12,7 +12,7 @@ use rustyline::validate::Validator;
 use rustyline::{CompletionType, Context, Editor, Helper};
 use tribunal_tui::prompt::Completer;
 
-/// Lets rustyline use the completer of the prompt.
+/// Adapts the shell's completer to rustyline.
 #[derive(Default)]
 struct LineHelper(Completer);
 
@@ -32,7 +32,7 @@ impl Highlighter for LineHelper {}
 impl Validator for LineHelper {}
 impl Helper for LineHelper {}
 
-/// The number of lines in the history.
+/// The maximum number of lines in the history.
 const HISTORY_MAX: usize = 1_000;
 
 pub(in crate::commands) struct LineEditor {
@@ -41,11 +41,11 @@ pub(in crate::commands) struct LineEditor {
 }
 
 pub(in crate::commands) enum Edited {
-    /// One line, or several that were pasted.
+    /// One typed line, or several pasted lines.
     Line(String),
-    /// Ctrl-C.
+    /// The user pressed Ctrl-C.
     Cancelled,
-    /// Ctrl-D.
+    /// The user pressed Ctrl-D.
     End,
 }
 
@@ -56,7 +56,7 @@ impl LineEditor {
         editor.set_auto_add_history(true);
         editor.set_max_history_size(HISTORY_MAX)?;
         let history = history_file();
-        // A session works without a history.
+        // Ignore errors, because the shell works without a history.
         let _ = history.as_ref().map(|file| editor.load_history(file));
         Ok(Self { editor, history })
     }
@@ -74,7 +74,7 @@ impl LineEditor {
         }
     }
 
-    /// Appends the new lines to the file. An error only loses history, so it is ignored.
+    /// Appends the new lines to the history file. Errors are ignored, because they only cause history to be lost.
     fn save_history(&mut self) {
         let Some(file) = &self.history else { return };
         if file.parent().is_none_or(|folder| std::fs::create_dir_all(folder).is_ok()) {
@@ -83,8 +83,9 @@ impl LineEditor {
     }
 }
 
-/// The file in the user's folder for state: `$XDG_STATE_HOME`, on Windows `%LOCALAPPDATA%`, else `~/.local/state`.
-#[allow(clippy::disallowed_methods, reason = "the environment has the paths of the user's folders")]
+/// Returns the path of the history file in the user's state directory, which is `$XDG_STATE_HOME`, `%LOCALAPPDATA%` on Windows, or
+/// `~/.local/state`.
+#[allow(clippy::disallowed_methods, reason = "the paths of the user's directories come from the environment")]
 fn history_file() -> Option<PathBuf> {
     let folder = |name: &str| std::env::var_os(name).filter(|path| !path.is_empty()).map(PathBuf::from);
     let state = folder("XDG_STATE_HOME").or_else(|| folder("LOCALAPPDATA"));

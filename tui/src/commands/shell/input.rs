@@ -1,4 +1,4 @@
-//! The lines of a session: from a terminal, where a paste may have several, or from a pipe.
+//! Reads the shell's input from a pipe or from a terminal, where a paste may contain several lines.
 
 use std::collections::VecDeque;
 use std::io::{BufRead as _, IsTerminal as _, Read as _, StdinLock};
@@ -8,21 +8,22 @@ use tribunal_tui::prompt::PromptSession;
 use super::super::problem::Problem;
 use super::edit::{Edited, LineEditor};
 
-/// The longest line, in bytes. A scenario cannot be longer, so a session with a longer record could not be saved.
+/// The maximum length of a line, in bytes. The limit equals the maximum size of a scenario, because a session with a longer record
+/// could not be saved.
 pub(super) const LINE_MAX: u64 = 16 << 20;
-/// How many bytes of a too long line are skipped before the input counts as binary (a disk image, for example).
+/// The number of bytes of an overlong line to skip before the input is treated as binary data, such as a disk image.
 const SKIP_MAX: u64 = 1 << 30;
 
 pub(super) enum ShellInput {
     Terminal {
         editor: Box<LineEditor>,
-        /// The other lines of a paste.
+        /// The remaining lines of a paste.
         pasted: VecDeque<String>,
     },
     Pipe(PipedLines),
 }
 
-/// Lines from a pipe or a file.
+/// A reader for lines from a pipe or a file.
 pub(in crate::commands) struct PipedLines {
     pipe: StdinLock<'static>,
     has_started: bool,
@@ -30,13 +31,13 @@ pub(in crate::commands) struct PipedLines {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::commands) enum NextLine {
-    /// Without its line end.
+    /// A line of input, without its line ending.
     Line(String),
-    /// The line is not UTF-8 from this byte on (from 0).
+    /// The line contains invalid UTF-8 at this zero-based byte offset.
     NotText(usize),
-    /// The line was longer than [`LINE_MAX`] and skipped.
+    /// The line was skipped because it was longer than [`LINE_MAX`].
     TooLong,
-    /// Ctrl-C.
+    /// The user pressed Ctrl-C.
     Cancelled,
     End,
 }
@@ -54,12 +55,12 @@ impl ShellInput {
         matches!(self, Self::Terminal { .. })
     }
 
-    /// Whether the next line is to be typed or pasted.
+    /// Returns whether the next line has yet to be typed or pasted by the user.
     pub(super) fn waits_for_user(&self) -> bool {
         matches!(self, Self::Terminal { pasted, .. } if pasted.is_empty())
     }
 
-    /// Errors: the input cannot be read, or is not a text at all.
+    /// Reads the next line. Returns an error if the input cannot be read or is not text.
     pub(super) fn read(&mut self, session: &PromptSession) -> Result<NextLine, Problem> {
         match self {
             Self::Pipe(lines) => lines.read(),
@@ -83,7 +84,7 @@ impl PipedLines {
         Self { pipe: std::io::stdin().lock(), has_started: false }
     }
 
-    /// Errors: the input cannot be read, or is not a text at all.
+    /// Reads the next line. Returns an error if the input cannot be read or is not text.
     pub(in crate::commands) fn read(&mut self) -> Result<NextLine, Problem> {
         let Self { pipe, has_started } = self;
         let mut bytes = Vec::new();
@@ -94,17 +95,17 @@ impl PipedLines {
         }
         let is_first = !std::mem::replace(has_started, true);
         if is_first && (bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff])) {
-            return Err(Problem::with_help("the input is UTF-16 text", "save it as UTF-8, with or without a byte order mark"));
+            return Err(Problem::with_help("the input is encoded as UTF-16", "save the input as UTF-8, with or without a byte order mark"));
         }
         Ok(decode(bytes, is_first))
     }
 }
 
 impl NextLine {
-    /// Why a line is not carried out that is no text or too long.
+    /// Returns the error message for a line that is not valid UTF-8 or is too long.
     pub(in crate::commands) fn refusal(&self) -> String {
         match self {
-            Self::NotText(byte) => format!("this line is not UTF-8 text: its byte {byte} is invalid"),
+            Self::NotText(byte) => format!("this line is not UTF-8 text: byte {byte} is invalid"),
             _ => format!("this line is longer than {} MiB", LINE_MAX >> 20),
         }
     }
@@ -121,10 +122,10 @@ fn skip_line(pipe: &mut StdinLock<'_>) -> Result<(), Problem> {
         }
         skipped += u64::try_from(count).unwrap_or(u64::MAX);
     }
-    Err(Problem::new("the input has a line without an end"))
+    Err(Problem::new("the input does not appear to be text: a line is longer than 1 GiB"))
 }
 
-/// Removes the line end, also that of Windows, and the byte order mark that the first line may have.
+/// Decodes a line as UTF-8. Removes its Unix or Windows line ending and, on the first line, a byte order mark.
 fn decode(bytes: Vec<u8>, is_first: bool) -> NextLine {
     if bytes.is_empty() {
         return NextLine::End;

@@ -1,6 +1,6 @@
-//! `tribunal shell`: the prompt ([`tribunal_tui::prompt`]) on a terminal, or with lines from a pipe.
+//! `tribunal shell` runs the shell ([`tribunal_tui::prompt`]) on a terminal or with input from a pipe.
 //!
-//! `input` reads the lines; `edit` has the line editor of a terminal. Lines from a pipe are not echoed.
+//! `input` reads the lines, and `edit` contains the line editor for terminals. Piped lines are not echoed.
 
 pub(super) mod edit;
 pub(super) mod input;
@@ -12,13 +12,13 @@ use super::problem::Problem;
 use super::{ExitVerdict, output, source};
 use input::{NextLine, ShellInput};
 
-/// Control three simulated brokers from a prompt, with Kafka's own command lines and faults.
+/// Control three simulated brokers from a shell, using Kafka's command-line tools and fault injection commands.
 ///
-/// Lines from a pipe or a file (`tribunal shell < FILE`) are a script. It ends with status 0 if every line succeeded, with 1 if one was
-/// rejected or failed in part, and with 2 if the input cannot be read. A session on a terminal ends with 0.
+/// Input from a pipe or a file (`tribunal shell < FILE`) is run as a script. The exit status is 0 if every line succeeded, 1 if a
+/// line was rejected or partially failed, and 2 if the input cannot be read. An interactive session exits with status 0.
 #[derive(Args, Debug)]
 pub(crate) struct Shell {
-    /// The seed of the simulation, as 0x2a17 or 10775.
+    /// The seed of the simulation, such as 0x2a17 or 10775.
     #[arg(long, default_value = "1", value_parser = source::seed)]
     seed: u64,
 }
@@ -35,7 +35,7 @@ impl Shell {
         }
         let mut has_failed = false;
         loop {
-            // What was pasted with a rejected producer must not run, but what is typed after it must.
+            // Lines that were pasted together with a rejected producer command are skipped, but lines typed afterward must run.
             if input.waits_for_user()
                 && let Some(summary) = session.end_skipped_input()
             {
@@ -50,7 +50,7 @@ impl Shell {
                     continue;
                 }
                 NextLine::End => match session.end_input() {
-                    // Ctrl-D ends the input of a producer first.
+                    // If a console producer is active, Ctrl-D ends its input instead of exiting the shell.
                     Some(summary) if is_terminal => {
                         print(&summary)?;
                         continue;
@@ -75,11 +75,9 @@ impl Shell {
 
 fn greeting(seed: u64) -> String {
     format!(
-        "Three brokers (b1, b2, b3) and a controller (k1) are up: simulated, in this\n\
-         process, seed {seed:#x}. Between two commands no time passes. Tab completes. Try:\n  \
-         produce payments --key Alice \"Made a payment of $200 to Bob\"\n  \
-         consume payments --from-beginning\n  \
-         help"
+        "Three simulated brokers (b1, b2, b3) and a controller (k1) are running in this\nprocess with seed {seed:#x}. \
+         No time passes between commands. Press Tab to complete\na command, or try one of these:\n  produce payments \
+         --key Alice \"Made a payment of $200 to Bob\"\n  consume payments --from-beginning\n  help"
     )
 }
 
@@ -87,30 +85,30 @@ fn print(text: &str) -> Result<(), Problem> {
     if text.is_empty() { Ok(()) } else { output::line(text) }
 }
 
-/// Lets Ctrl-C end the current command instead of the program. A second one ends the program, in case the command does not react. (While
-/// a line is edited, Ctrl-C is a key.)
+/// Makes Ctrl-C interrupt the current command instead of the program. A second Ctrl-C exits the program, in case the command does
+/// not respond. While a line is being edited, the editor receives Ctrl-C as a key press.
 #[cfg(unix)]
 fn handle_interrupts(session: &PromptSession) -> Result<(), Problem> {
     use signal_hook::consts::SIGINT;
     use signal_hook::flag::{register, register_conditional_shutdown};
 
     let flag = session.interrupt_flag();
-    let wrong = |error: std::io::Error| Problem::new(format!("Ctrl-C cannot be handled: {error}"));
-    // The order matters: the first signal must not find the flag that it sets itself.
+    let wrong = |error: std::io::Error| Problem::new(format!("cannot install the Ctrl-C handler: {error}"));
+    // Register the conditional handler first, so that the first signal sees the flag before setting it.
     register_conditional_shutdown(SIGINT, 130, std::sync::Arc::clone(&flag)).map_err(wrong)?;
     register(SIGINT, flag).map_err(wrong)?;
     Ok(())
 }
 
-/// Leaves the terminal as it was when the program is told to end while a line is edited. Without it the terminal would not show what is
-/// typed next.
+/// Restores the terminal settings if the program is terminated while a line is being edited. Otherwise, the terminal would stop
+/// echoing input.
 #[cfg(unix)]
-#[allow(clippy::disallowed_methods, reason = "it waits for signals, and no run depends on it")]
+#[allow(clippy::disallowed_methods, reason = "the thread waits for signals and does not affect any run")]
 fn give_back_terminal() -> Result<(), Problem> {
     use rustix::termios::{OptionalActions, tcgetattr, tcsetattr};
     use signal_hook::consts::{SIGHUP, SIGQUIT, SIGTERM};
 
-    // Not a terminal: nothing to give back.
+    // If standard input is not a terminal, there are no settings to restore.
     let Ok(before) = tcgetattr(std::io::stdin()) else { return Ok(()) };
     let mut signals = signal_hook::iterator::Signals::new([SIGTERM, SIGHUP, SIGQUIT])?;
     std::thread::spawn(move || {

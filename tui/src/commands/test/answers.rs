@@ -1,5 +1,5 @@
-//! `--answer`: a fault of single answers, as in `OffsetCommit=drop` or `Produce=NOT_ENOUGH_REPLICAS,times=3,client=shop`. It is one of the
-//! cluster, which strikes before the command starts.
+//! `--response-fault` injects a fault into individual responses, as in `OffsetCommit=drop` or
+//! `Produce=NOT_ENOUGH_REPLICAS,times=3,client=shop`. The fault is added to the cluster before the application starts.
 
 use tribunal::event::FaultIndex;
 use tribunal::live::Live;
@@ -7,16 +7,17 @@ use tribunal::scenario::{AnswerSpec, FaultAction, Scenario};
 
 use crate::commands::problem::Problem;
 
-/// Reads an option as a scenario has it. Errors: what is wrong with it.
+/// Validates the option and converts it to the scenario syntax. Returns an error message if the option is invalid.
 pub(super) fn read(text: &str) -> Result<String, String> {
-    // With two clusters the name of one stands before the API.
+    // With two clusters, the API name is prefixed with a cluster name.
     let (cluster, text) =
         text.split_at(text.find(['/', '=']).filter(|at| text.as_bytes().get(*at) == Some(&b'/')).map_or(0, |at| at + 1));
     let text = in_units_of_scenarios(text);
     AnswerSpec::read(&text).map(|_| format!("{cluster}{text}"))
 }
 
-/// Scenarios know fewer names of units: `2s`, where the option has always taken `2sec` as well.
+/// Converts a duration to a unit that scenarios accept. The option accepts more unit names than scenarios do, such as `2sec` for
+/// `2s`.
 fn in_units_of_scenarios(text: &str) -> String {
     let (first, rest) = text.split_at(text.find(',').unwrap_or(text.len()));
     let time = first.split_once('=').and_then(|(api, time)| Some((api, humantime::parse_duration(time).ok()?)));
@@ -26,14 +27,14 @@ fn in_units_of_scenarios(text: &str) -> String {
     }
 }
 
-/// A fault of answers, and how many it has harmed.
+/// A response fault and the number of responses that it affected.
 pub(super) struct HarmedAnswers {
     pub(super) text: String,
     pub(super) fault: FaultIndex,
     pub(super) count: u64,
 }
 
-/// Lets the faults of `--answer` strike. Errors: one names what is not there.
+/// Injects the faults given with `--response-fault`. Returns an error if a fault refers to something that does not exist.
 pub(super) fn strike(live: &mut Live, answers: &[String]) -> Result<Vec<HarmedAnswers>, Problem> {
     let struck = answers.iter().map(|text| {
         let has_end = AnswerSpec::read(text).is_ok_and(|spec| spec.times.is_some());
@@ -44,7 +45,7 @@ pub(super) fn strike(live: &mut Live, answers: &[String]) -> Result<Vec<HarmedAn
     struck.collect()
 }
 
-/// The faults of answers of a scenario.
+/// Returns the scenario's response faults.
 pub(super) fn of_scenario(scenario: Option<&Scenario>) -> Vec<HarmedAnswers> {
     let faults = scenario.into_iter().flat_map(|scenario| scenario.faults.iter().enumerate());
     let answers = faults.filter(|(_, fault)| matches!(fault.action, FaultAction::Answer(_)));
@@ -52,7 +53,7 @@ pub(super) fn of_scenario(scenario: Option<&Scenario>) -> Vec<HarmedAnswers> {
 }
 
 fn index(number: usize) -> FaultIndex {
-    FaultIndex(u16::try_from(number).expect("the reader refuses more faults"))
+    FaultIndex(u16::try_from(number).expect("the scenario parser limits the number of faults"))
 }
 
 #[cfg(test)]

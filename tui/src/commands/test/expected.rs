@@ -1,67 +1,67 @@
-//! What a test expects of the application's records besides that they are all there: `--count`, `--each`, `--expect` and `--within`.
+//! The optional expectations of a test, in addition to the default checks: `--count`, `--each`, `--expect` and `--within`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration as Wait;
 
 use serde_json::{Value, json};
-use tribunal::event::Names;
+use tribunal::event::{Names, counted};
 use tribunal::time::Duration;
 use tribunal_serve::application::{Applications, Compared, Contents, Findings};
 
 use crate::commands::output::in_line;
 use crate::commands::problem::Problem;
 
-/// How many keys a comparison names.
+/// The maximum number of differing keys that a message lists.
 const NAMED: usize = 3;
 
-/// A topic with so many records: `orders=400`.
+/// The expected number of records in a topic, such as `orders=400`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Count {
     pub(super) topic: String,
     records: u64,
 }
 
-/// Each record of a topic becomes one of another: `orders=parcels`.
+/// The expectation that each record in one topic produces one record in another topic, such as `orders=parcels`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Each {
     pub(super) from: String,
     pub(super) to: String,
 }
 
-/// The last value of each key of a topic, in a file: `stock=stock.txt`.
+/// A topic and a file that lists the expected last value of each key, such as `stock=stock.txt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LastValues {
     pub(super) topic: String,
     file: PathBuf,
 }
 
-/// The same, read.
+/// The expected last values of a topic's keys, loaded from the file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Wanted {
     topic: String,
     values: Contents,
 }
 
-/// What became of one expectation.
+/// The result of evaluating one expectation.
 pub(super) struct Judged {
-    /// As in `400 records in orders`.
+    /// A description of the expectation, such as `orders has 400 records`.
     pub(super) expected: String,
-    /// `None`: it holds.
+    /// The failure message, or `None` if the expectation passed.
     pub(super) instead: Option<String>,
 }
 
 impl Count {
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').and_then(|(topic, count)| Some((topic, count.parse().ok()?)));
-        let (topic, records) = parts.filter(|(topic, _)| !topic.is_empty()).ok_or("it is TOPIC=RECORDS, as in orders=400")?;
+        let (topic, records) = parts.filter(|(topic, _)| !topic.is_empty()).ok_or("expected TOPIC=RECORDS, such as orders=400")?;
         Ok(Self { topic: topic.to_owned(), records })
     }
 
     pub(super) fn judge(&self, applications: &Applications, names: &Names) -> Judged {
         let found = applications.count(names, &self.topic);
         Judged {
-            expected: format!("{} records in {}", self.records, self.topic),
-            instead: (found != self.records).then(|| format!("{} has {found} records, and not {}", self.topic, self.records)),
+            expected: format!("{} has {}", self.topic, counted(self.records, "record")),
+            instead: (found != self.records).then(|| format!("{} has {} instead of {}", self.topic, counted(found, "record"), self.records)),
         }
     }
 }
@@ -69,11 +69,12 @@ impl Count {
 impl Each {
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').filter(|(from, to)| !from.is_empty() && !to.is_empty() && from != to);
-        let (from, to) = parts.ok_or("it is TOPIC=TOPIC, as in orders=parcels")?;
+        let (from, to) = parts.ok_or("expected TOPIC=TOPIC with two different topics, such as orders=parcels")?;
         Ok(Self { from: from.to_owned(), to: to.to_owned() })
     }
 
-    /// `may_repeat`: a record may have several results, as with "at least once".
+    /// Evaluates the expectation. If `may_repeat` is set, an input record may produce several output records (at-least-once
+    /// processing).
     pub(super) fn judge(&self, applications: &Applications, names: &Names, may_repeat: bool) -> Judged {
         self.judge_compared(&applications.compare(names, &self.from, &self.to), may_repeat)
     }
@@ -82,31 +83,31 @@ impl Each {
         let Self { from, to } = self;
         let one = if may_repeat { "at least one" } else { "one" };
         let instead = match compared.read {
-            // Nothing was tried, and nothing may be praised.
-            0 => Some(format!("{from} has no records, so nothing could become one of {to}")),
+            // An empty input topic tests nothing, so it must not pass.
+            0 => Some(format!("{from} has no records, so there is nothing to compare with {to}")),
             _ if compared.is_one_each(may_repeat) => None,
             _ => {
                 let differences = compared.differences(may_repeat).join("; ");
-                Some(format!("{to} has not {one} record for each of {from}: {}", in_line(&differences)))
+                Some(format!("expected {one} record in {to} for each record in {from}, but found {}", in_line(&differences)))
             }
         };
-        Judged { expected: format!("{one} record in {to} for each of the {} in {from}", compared.read), instead }
+        Judged { expected: format!("{to} has {one} record for each of the {} in {from}", counted(compared.read, "record")), instead }
     }
 }
 
 impl LastValues {
     pub(super) fn read(text: &str) -> Result<Self, String> {
         let parts = text.split_once('=').filter(|(topic, file)| !topic.is_empty() && !file.is_empty());
-        let (topic, file) = parts.ok_or("it is TOPIC=FILE, as in stock=stock.txt, or TOPIC=- for standard input")?;
+        let (topic, file) = parts.ok_or("expected TOPIC=FILE, such as stock=stock.txt, or TOPIC=- for standard input")?;
         Ok(Self { topic: topic.to_owned(), file: PathBuf::from(file) })
     }
 
-    /// Whether it comes from standard input, which the command has else.
+    /// Returns whether the values are read from standard input, which the application otherwise inherits.
     pub(super) fn is_standard_input(&self) -> bool {
         self.file == Path::new("-")
     }
 
-    /// Errors: the file cannot be read, or a line has no value.
+    /// Reads the expected values. Returns an error if the file cannot be read or a line has no value.
     pub(super) fn open(&self) -> Result<Wanted, Problem> {
         let name = self.file.display();
         let text =
@@ -114,14 +115,15 @@ impl LastValues {
         let text = text.map_err(|error| Problem::new(format!("{name}: {error}")))?;
         let mut values = Contents::new();
         for (number, line) in (1..).zip(text.lines().map(|line| line.trim_end_matches('\r'))).filter(|(_, line)| !line.is_empty()) {
-            // A tab first: it is what Kafka's console consumer prints, and a key may have a `=`.
+            // Try a tab first, because Kafka's console consumer prints tabs and a key may contain `=`.
             let pair = line.split_once('\t').or_else(|| line.split_once('='));
             let (key, value) = pair.ok_or_else(|| {
-                let help = "a line is KEY=VALUE, or both with a tab between them, as kafka-console-consumer.sh prints them";
-                Problem::with_help(format!("{name}:{number}: there is no value for `{line}`"), help)
+                let help = "each line must be KEY=VALUE, or a key and a value separated by a tab, as printed by \
+                 kafka-console-consumer.sh";
+                Problem::with_help(format!("{name}:{number}: missing value for `{line}`"), help)
             })?;
             if values.insert(key.into(), value.into()).is_some() {
-                return Err(Problem::new(format!("{name}:{number}: the key `{key}` is there twice")));
+                return Err(Problem::new(format!("{name}:{number}: duplicate key `{key}`")));
             }
         }
         Ok(Wanted { topic: self.topic.clone(), values })
@@ -136,37 +138,38 @@ impl Wanted {
         for (key, value) in &self.values {
             match found.get(key) {
                 Some(other) if other == value => {}
-                Some(other) => differences.push(format!("{} is {} and not {}", text(key), text(other), text(value))),
+                Some(other) => differences.push(format!("{} is {} instead of {}", text(key), text(other), text(value))),
                 None => differences.push(format!("{} is missing", text(key))),
             }
         }
         let unknown = found.keys().filter(|key| !self.values.contains_key(*key));
-        differences.extend(unknown.map(|key| format!("{} should not be there", text(key))));
+        differences.extend(unknown.map(|key| format!("{} is unexpected", text(key))));
         let without_key = applications.without_key(names, &self.topic);
         if without_key > 0 {
-            differences.push(format!("{without_key} records have no key"));
+            differences.push(format!("found {} without a key", counted(without_key, "record")));
         }
         let named = differences.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join("; ");
         let more = differences.len().saturating_sub(NAMED);
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
         Judged {
-            expected: format!("the last values of the {} keys in {}", self.values.len(), self.topic),
-            instead: (!differences.is_empty()).then(|| format!("{} has other values: {named}{more}", self.topic)),
+            expected: format!("the last values of {} in {} are as expected", counted(self.values.len(), "key"), self.topic),
+            instead: (!differences.is_empty()).then(|| format!("the last values in {} are not as expected: {named}{more}", self.topic)),
         }
     }
 }
 
-/// The longest wait for the answer to a write, or from a record to its commit.
+/// Checks that no write waited longer than `limit` for its response, and that no record waited longer than `limit` for its offset
+/// to be committed.
 pub(super) fn judge_waits(limit: Wait, findings: &Findings) -> Judged {
     let limit = Duration(u64::try_from(limit.as_micros()).unwrap_or(u64::MAX));
     let slowest = findings.slowest.iter().max_by_key(|(_, wait)| **wait).filter(|(_, wait)| **wait > limit);
     let instead = if findings.longest_wait > limit {
-        Some(format!("a write waited {} for its answer", seconds(findings.longest_wait)))
+        Some(format!("a write waited {} for its response", seconds(findings.longest_wait)))
     } else {
         slowest
-            .map(|(group, wait)| format!("a record waited {} until the group {} had committed it", seconds(*wait), in_line(group)))
+            .map(|(group, wait)| format!("a record waited {} for group {} to commit its offset", seconds(*wait), in_line(group)))
     };
-    Judged { expected: format!("nothing waits longer than {}", seconds(limit)), instead }
+    Judged { expected: format!("no wait exceeded {}", seconds(limit)), instead }
 }
 
 pub(super) fn seconds(time: Duration) -> String {
@@ -195,6 +198,6 @@ mod tests {
     fn the_longest_wait_decides() {
         let findings = Findings { longest_wait: Duration::from_millis(3_300), ..Findings::default() };
         assert_eq!(judge_waits(Wait::from_secs(4), &findings).instead, None);
-        assert_eq!(judge_waits(Wait::from_secs(3), &findings).instead, Some("a write waited 3.3 s for its answer".to_owned()));
+        assert_eq!(judge_waits(Wait::from_secs(3), &findings).instead, Some("a write waited 3.3 s for its response".to_owned()));
     }
 }

@@ -1,8 +1,10 @@
-//! The terminal belongs to the command while it runs, as under a shell: it can ask questions, and Ctrl-C ends it.
+//! Makes the application the terminal's foreground process while it runs, as a shell would. The application can then prompt for
+//! input and receives Ctrl-C.
 //!
-//! The command has a process group of its own, and the system stops a group in the background that reads from the terminal.
+//! The application runs in a separate process group, and the operating system stops a background process group that reads from the
+//! terminal.
 
-/// Gives the terminal back when it is dropped.
+/// A guard that restores the previous foreground process group when it is dropped.
 #[derive(Debug)]
 pub(super) struct Foreground {
     #[cfg(unix)]
@@ -11,7 +13,8 @@ pub(super) struct Foreground {
 
 #[cfg(unix)]
 impl Foreground {
-    /// `None`: there is no terminal, or it belongs to others.
+    /// Moves the process group of `leader` to the foreground. Returns `None` if there is no terminal or if this program is not in
+    /// the foreground.
     pub(super) fn give_to(leader: u32) -> Option<Self> {
         use rustix::process::{Pid, Signal, getpgrp, kill_process_group};
         use rustix::termios::{tcgetpgrp, tcsetpgrp};
@@ -22,7 +25,7 @@ impl Foreground {
         }
         let group = Pid::from_raw(i32::try_from(leader).ok()?)?;
         tcsetpgrp(&terminal, group).ok()?;
-        // It may have read already, and was stopped for it.
+        // Resume the process group, which may already have been stopped for reading from the terminal.
         let _ = kill_process_group(group, Signal::CONT);
         Some(Self { before: own })
     }
@@ -33,7 +36,7 @@ impl Drop for Foreground {
     fn drop(&mut self) {
         use nix::sys::signal::{SigSet, Signal};
 
-        // The system stops a group in the background that takes the terminal, unless it blocks this signal.
+        // The operating system stops a background process group that takes over the terminal, unless SIGTTOU is blocked.
         let mut stops = SigSet::empty();
         stops.add(Signal::SIGTTOU);
         if stops.thread_block().is_ok() {

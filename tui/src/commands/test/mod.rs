@@ -1,5 +1,5 @@
-//! `tribunal test`: an application under an outage. The cluster starts, the command runs, the faults of the scenario happen, and the verdict
-//! says what became of the application's records.
+//! `tribunal test` tests an application under faults. It starts the cluster, runs the application, injects the scenario's faults
+//! and reports what happened to the application's records.
 
 mod answers;
 mod expected;
@@ -18,6 +18,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration as Wait;
 
 use clap::{Args, ValueEnum};
+use tribunal::event::counted;
 use tribunal::live::outside::Gate;
 use tribunal::live::{ClusterText, Live};
 use tribunal::scenario::{Scenario, When};
@@ -35,97 +36,105 @@ use expected::{Count, Each, Judged, LastValues, Wanted};
 use process::{Application, End, Interrupt};
 use two::TwoTests;
 
-/// Run your application against a simulated cluster, under the faults of a scenario, and judge what became of its records.
+/// Run your application against a simulated cluster, inject the faults of a scenario, and check what happened to the application's
+/// records.
 ///
-/// The command gets the address of the brokers in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS. Exit status 0: it succeeded, and nothing
-/// was lost, stored twice, out of order, left unread or left open.
+/// The application receives the broker addresses in KAFKA_BOOTSTRAP_SERVERS and BOOTSTRAP_SERVERS. The exit status is 0 if the
+/// application succeeded, no record was lost, duplicated, reordered or left unread, and no transaction was left open.
 #[derive(Args, Clone, Debug)]
 #[command(after_help = "Example: tribunal test outage.toml -- python3 packer.py")]
 pub(crate) struct Test {
-    /// A scenario whose cluster, topics and faults are used; its clients are left out. Without one: three brokers, and no faults.
+    /// The scenario that defines the cluster, its topics and its faults. The scenario's clients are not started. Defaults to three
+    /// brokers and no faults.
     scenario: Option<String>,
-    /// The scenario of a second cluster. The command finds each by its name, as in WEST_BOOTSTRAP_SERVERS, and options name their
-    /// cluster: --each west/orders=east/west.orders.
+    /// The scenario for a second cluster. The application receives each cluster's addresses in a variable such as
+    /// WEST_BOOTSTRAP_SERVERS. Options must then specify a cluster, as in --each west/orders=east/west.orders.
     second: Option<String>,
-    /// What may happen all the same.
+    /// Allow this kind of problem without failing the test.
     #[arg(long, value_name = "WHAT")]
     allow: Vec<Allowed>,
-    /// The topic has so many records at the end, as in orders=400. Without it nobody knows of records that were never sent.
+    /// Expect a topic to contain this many records at the end, as in orders=400. Without this option, records that were never sent
+    /// cannot be detected.
     #[arg(long, value_name = "TOPIC=RECORDS", value_parser = Count::read)]
     count: Vec<Count>,
-    /// Each record of the first topic has become one of the second, as in orders=parcels: with the same key, or the same value if it has
-    /// no key.
+    /// Expect each record in the first topic to produce one record in the second topic, as in orders=parcels. Records are matched
+    /// by key, or by value if they have no key.
     #[arg(long, value_name = "TOPIC=TOPIC", value_parser = Each::read)]
     each: Vec<Each>,
-    /// The last value of each key of a topic is that of a file with lines KEY=VALUE, as in stock=stock.txt; `-`: standard input. For programs
-    /// that count.
+    /// Expect the last value of each key in a topic to match a file of KEY=VALUE lines, as in stock=stock.txt. Use `-` to read
+    /// standard input. This option suits applications that compute counts or other aggregates.
     #[arg(long, value_name = "TOPIC=FILE", value_parser = LastValues::read)]
     expect: Vec<LastValues>,
-    /// No write waits longer than this for its answer, and no record for the commit of its group, as in 10s.
+    /// Fail if a write waits longer than this for its response, or if a record waits longer than this for a consumer group to
+    /// commit it, as in 10s.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     within: Option<Wait>,
-    /// Harm the answers to one API: OffsetCommit=drop carries the request out and closes the connection, Produce=2s holds the answer
-    /// back, Produce=NOT_ENOUGH_REPLICAS refuses. Then, with commas: times=3 or always, from=2 for the second call on, client=ID,
-    /// topic=orders or orders-0, group=ID.
+    /// Inject a fault into the responses of one API. OffsetCommit=drop processes the request and then closes the connection,
+    /// Produce=2s delays the response, and Produce=NOT_ENOUGH_REPLICAS rejects the request. You can append these options, separated
+    /// by commas: times=3 or always, from=2 (start at the second request), client=ID, topic=orders or orders-0, and group=ID.
     #[arg(long = "response-fault", alias = "answer", value_name = "API=FAULT", value_parser = answers::read)]
     answer: Vec<String>,
     #[command(flatten)]
     user: user::UserOptions,
-    /// The port of the first broker; the others have the next ones. 0: each has any free one. For two clusters as in 9092,9192.
+    /// The port of the first broker. The other brokers use the following ports, and 0 assigns a free port to each broker. For two
+    /// clusters, specify two ports, as in 9092,9192.
     #[arg(long, default_value = "0", value_delimiter = ',')]
     port: Vec<u16>,
-    /// The address that the command and its clients are told, as with `tribunal serve`: that of a proxy, for example.
+    /// The address to advertise to the application, such as the address of a proxy. The syntax is the same as for `tribunal serve`.
     #[arg(long, value_name = "HOST:PORT")]
     advertise: Vec<Advertised>,
-    /// Keep the run as a trace for `tribunal watch`; with --repeat the first one that is not met, or the last.
+    /// Save the run as a trace for `tribunal watch`. With --repeat, the first failed run is saved, or the last run if all runs
+    /// pass.
     #[arg(long, value_name = "FILE")]
     record: Option<PathBuf>,
-    /// Keep the run for `tribunal replay`, which runs it again without the command; with --repeat as --record.
+    /// Record the session, so that `tribunal replay` can rerun it without the application. With --repeat, the run is selected as
+    /// for --record.
     #[arg(long, value_name = "FILE")]
     session: Option<PathBuf>,
-    /// Print the verdict as JSON, one object a line for each run. What the command prints goes to standard error.
+    /// Print the verdict of each run as a JSON object on one line. The application's output is redirected to standard error.
     #[arg(long)]
     json: bool,
-    /// Run so many times, each with the next seed and the faults at another moment, and say how often it was not met.
+    /// Run the test this many times, each time with the next seed and different fault timing, and report how many runs failed.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     repeat: u32,
-    /// End the command after so many seconds.
+    /// Kill the application after this many seconds.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=86_400))]
     timeout: u64,
-    /// The seed of the simulation, as 0x2a17 or 10775.
+    /// The seed of the simulation, such as 0x2a17 or 10775.
     #[arg(long, default_value = "1", value_parser = source::seed)]
     seed: u64,
-    /// The command of your application, with its arguments.
+    /// The command that starts your application, with its arguments.
     #[arg(last = true, required = true)]
     command: Vec<String>,
 }
 
-/// What an application may do to its records.
+/// A kind of problem that `--allow` can exclude from the verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Allowed {
-    /// An acknowledged record that is gone.
+    /// An acknowledged record was lost.
     Lost,
-    /// A record that was sent again, and stored twice.
+    /// A record was resent and stored twice.
     #[value(name = "duplicates", alias = "doubled")]
     Doubled,
-    /// A record of --each that became several: "at least once".
+    /// An input record of --each produced several output records (at-least-once processing).
     #[value(name = "reprocessed", alias = "again")]
     Again,
-    /// A record that is stored behind a later one of its producer.
+    /// A record was stored after a later record from the same producer.
     #[value(name = "reordered", alias = "disorder")]
     Disorder,
-    /// A key with records in several partitions.
+    /// Records with the same key were stored in several partitions.
     Scattered,
-    /// Records that a group has not committed at the end.
+    /// A consumer group had not committed all records by the end of the test.
     Unread,
-    /// A transaction that is neither committed nor aborted.
+    /// A transaction was neither committed nor aborted.
     Open,
-    /// A fault of the scenario that never happened, since the command had ended before.
+    /// A fault in the scenario never fired, because the application exited first.
     Unused,
 }
 
 impl Allowed {
-    /// As [`Findings::complaints`](tribunal_serve::application::Findings::complaints) has it.
+    /// Returns the name that [`Findings::complaints`](tribunal_serve::application::Findings::complaints) uses for this kind of
+    /// problem.
     fn word(self) -> &'static str {
         match self {
             Self::Lost => "lost",
@@ -140,42 +149,44 @@ impl Allowed {
     }
 }
 
-/// How long the cluster goes on after the command, so that answers and copies which are under way arrive.
+/// The time for which the cluster keeps running after the application exits, so that in-flight responses and replication can
+/// complete.
 const SETTLING: Duration = Duration::from_millis(100);
-/// How much later than its event a fault may strike in a repetition: long enough for some calls of a client, and so short that the
-/// command still runs.
+/// The maximum delay between a trigger event and its fault in a repeated run. The delay is long enough to span several client
+/// calls, but short enough that the application is still running.
 const LATER_MAX: Duration = Duration::from_millis(200);
-/// How long clients that are still connected are waited for, and how often.
+/// The polling interval and the number of attempts when waiting for the remaining clients to disconnect.
 const FAREWELL: (Duration, u32) = (Duration::from_millis(50), 20);
 
-/// One run of the command.
+/// One run of the application.
 #[derive(Clone, Copy, Debug)]
 struct Round {
     seed: u64,
     is_last: bool,
-    /// No run before was not met.
+    /// Whether this run may be saved, which is the case if no earlier run failed.
     may_record: bool,
 }
 
-/// A cluster while the command runs.
+/// The state of a cluster while the application runs.
 struct UnderTest {
     live: Live,
     caller: Caller,
     seen: Rc<RefCell<Seen>>,
     answers: Vec<HarmedAnswers>,
-    /// How the command reaches it. Each name begins with `KAFKA_`.
+    /// The environment variables that tell the application how to connect. Each name starts with `KAFKA_`.
     variables: Vec<(&'static str, OsString)>,
     _folder: Option<user::UserFolder>,
 }
 
-/// The verdict of one cluster.
+/// The verdict for one cluster.
 struct Told {
     is_met: bool,
     text: String,
     json: serde_json::Value,
 }
 
-/// `WEST_BOOTSTRAP_SERVERS` for the cluster `west` and `KAFKA_BOOTSTRAP_SERVERS`.
+/// Returns a variable's name for a specific cluster. For example, `KAFKA_BOOTSTRAP_SERVERS` becomes `WEST_BOOTSTRAP_SERVERS` for
+/// the cluster `west`.
 fn variable_of(cluster: &str, variable: &str) -> String {
     variable.replacen("KAFKA", &cluster.to_ascii_uppercase().replace('-', "_"), 1)
 }
@@ -185,10 +196,10 @@ impl UnderTest {
         self.variables.iter().map(|(name, value)| (variable_of(cluster, name), value.clone())).collect()
     }
 
-    /// Lets the cluster go on for a moment after the command.
+    /// Keeps the cluster running briefly after the application has exited.
     fn settle(&mut self, end: &End) {
         self.live.wait(SETTLING);
-        // What it has left running may have something to finish.
+        // Child processes that the application left running may still have work to finish.
         for _ in 0..FAREWELL.1 {
             if *end == End::Interrupted || self.seen.borrow().connected.iter().all(BTreeSet::is_empty) {
                 break;
@@ -211,7 +222,7 @@ impl Test {
         self.repeat(|round, interrupt| self.run((scenario.as_ref(), &wanted), &address, round, interrupt))
     }
 
-    /// `run` runs the command once, and returns whether the verdict is met.
+    /// Calls `run` for each repetition. `run` executes the application once and returns whether the test passed.
     fn repeat(&self, run: impl Fn(Round, &Interrupt) -> Result<bool, Problem>) -> Result<ExitVerdict, Problem> {
         let interrupt = process::catch_signals()?;
         let mut failed = Vec::new();
@@ -229,29 +240,29 @@ impl Test {
         }
         if self.repeat > 1 && !self.json {
             let seeds: Vec<String> = failed.iter().take(10).map(u64::to_string).collect();
-            let named = if failed.is_empty() { String::new() } else { format!("; --seed {}", seeds.join(", ")) };
-            output::line(&format!("\nnot met in {} of {runs} runs{named}", failed.len()))?;
+            let named = if failed.is_empty() { String::new() } else { format!(" (--seed {})", seeds.join(", ")) };
+            output::line(&format!("\n{} of {} failed{named}", failed.len(), counted(runs, "run")))?;
         }
         Ok(if failed.is_empty() { ExitVerdict::Met } else { ExitVerdict::NotMet })
     }
 
-    /// Errors: what is to be written would replace a file that the test reads.
+    /// Returns an error if an output file would overwrite a file that the test reads.
     fn keep_files(&self) -> Result<(), Problem> {
         let read = self.command.iter().chain(&self.scenario).chain(&self.second).map(Path::new);
         let read: Vec<PathBuf> = read.filter_map(|file| file.canonicalize().ok()).collect();
         for file in self.record.iter().chain(&self.session) {
             if file.canonicalize().is_ok_and(|file| read.contains(&file)) {
-                let message = format!("{} is read by the test, and would be replaced", file.display());
-                return Err(Problem::with_help(message, "name another file for --record or --session"));
+                let message = format!("{} is an input of the test and would be overwritten", file.display());
+                return Err(Problem::with_help(message, "choose a different file for --record or --session"));
             }
         }
         if self.record.is_some() && self.record == self.session {
-            return Err(Problem::new("--record and --session need a file each"));
+            return Err(Problem::new("--record and --session must use different files"));
         }
         Ok(())
     }
 
-    /// Runs the command once. Returns whether the verdict is met.
+    /// Runs the application once. Returns whether the test passed.
     fn run(
         &self,
         (scenario, wanted): (Option<&Scenario>, &[Wanted]),
@@ -270,7 +281,7 @@ impl Test {
                 break end;
             }
             if under.live.is_over() {
-                return Err(Problem::new("the simulated cluster has reached the longest time of a run"));
+                return Err(Problem::new("the simulated cluster reached the maximum duration of a run"));
             }
         };
         under.seen.borrow_mut().end_of_command();
@@ -281,7 +292,7 @@ impl Test {
         Ok(told.is_met)
     }
 
-    /// Starts a cluster, and lets its brokers listen. `line`: it is one of two.
+    /// Starts a cluster and opens its brokers' ports. `line` is the link to the other cluster, if there are two clusters.
     fn begin(
         &self,
         scenario: Option<&Scenario>,
@@ -293,7 +304,7 @@ impl Test {
         let cluster = cluster.with_later_faults(part_of(LATER_MAX, round.seed));
         let (cluster, folder) = self.user.apply(cluster, scenario)?;
         let mut live = Live::start_cluster(round.seed, cluster)?;
-        // The faults have their times on the clock of the cluster, so a command that starts later meets them earlier.
+        // Faults are scheduled on the cluster's clock, so an application that starts later encounters them sooner.
         live.wait(head_start);
         if let Some(file) = self.session.as_deref().filter(|_| round.may_record) {
             live.record_session(file).map_err(Problem::new)?;
@@ -309,7 +320,7 @@ impl Test {
         let protection = folder.as_ref().map(|folder| &folder.protection);
         let (opened, protected) =
             tribunal_serve::open_protected(&mut live, listen, protection, gate).map_err(|error| Problem::new(error.to_string()))?;
-        let seen = watched_by.ok_or_else(|| Problem::new("the cluster is not watched"))?;
+        let seen = watched_by.ok_or_else(|| Problem::new("internal error: the cluster started without an observer"))?;
         let mut answers = answers::of_scenario(scenario);
         answers.extend(answers::strike(&mut live, &self.answer)?);
         let mut variables = vec![("KAFKA_BOOTSTRAP_SERVERS", opened.bootstrap.clone().into())];
@@ -317,7 +328,8 @@ impl Test {
         Ok((UnderTest { live, caller: opened.caller.clone(), seen, answers, variables, _folder: folder }, opened))
     }
 
-    /// `variables`: its environment, besides `BOOTSTRAP_SERVERS`. `caller` is called at its end.
+    /// Starts the application with `variables` and `BOOTSTRAP_SERVERS` in its environment. `caller` is woken when the application
+    /// exits.
     fn start_command(
         &self,
         bootstrap: &str,
@@ -329,7 +341,8 @@ impl Test {
         Application::start(&self.command, variables, Wait::from_secs(self.timeout), self.json, (caller, interrupt))
     }
 
-    /// `copies`: what is expected of its topics, and takes another cluster to judge.
+    /// Computes the verdict for one cluster. `copies` contains the results of the expectations that compare this cluster's topics
+    /// with the other cluster.
     fn judge(
         &self,
         under: &mut UnderTest,
@@ -345,10 +358,10 @@ impl Test {
         let mut notes = under.caller.take_notes();
         let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
-            notes.push(format!("still connected when the command had ended, and ended with it: {}", output::in_line(&connected)));
+            notes.push(format!("these clients were still connected after the application exited, and were terminated: {}", output::in_line(&connected)));
         }
         let keys = scenario.into_iter().flat_map(without_effect);
-        notes.extend(keys.map(|key| format!("this key of Kafka has no effect here: {key}")));
+        notes.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
         let applications = &seen.applications;
         let findings = applications.findings(names);
         let (refusals, untried) = (seen.refusals.counted(), seen.refusals.untried(scenario));
@@ -361,7 +374,7 @@ impl Test {
         let (has_chaos, is_cut_short) = (scenario.is_some_and(|scenario| scenario.chaos.is_some()), seen.is_cut_short);
         let variable = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
         let never_connected =
-            format!("it never connected to {}, so nothing was tested", variable_of(variable, "KAFKA_BOOTSTRAP_SERVERS"));
+            format!("the application never connected to {}, so nothing was tested", variable_of(variable, "KAFKA_BOOTSTRAP_SERVERS"));
         let allowed = &self.allow;
         let report = verdict::Report {
             findings,
@@ -381,7 +394,7 @@ impl Test {
         Told { is_met: report.is_met(), text, json: report.json(seed, &notes) }
     }
 
-    /// Writes the files of `--record` and `--session`, if this is the run to keep.
+    /// Writes the `--record` and `--session` files if this is the run to save.
     fn keep(&self, live: &mut Live, round: Round, is_met: bool) -> Result<(), Problem> {
         if !round.may_record || (is_met && !round.is_last) {
             return Ok(());
@@ -391,7 +404,7 @@ impl Test {
             let part = if is_whole { "" } else { "the beginning of " };
             if !self.json {
                 let file = file.display().to_string();
-                output::line(&format!("{part}the run is in {}: see it with `tribunal watch`", output::shown(&file)))?;
+                output::line(&format!("Saved {part}the run to {}. View it with `tribunal watch`.", output::shown(&file)))?;
             }
         }
         if let (Some(file), Some(recorded)) = (&self.session, live.finish_recording()) {
@@ -404,17 +417,17 @@ impl Test {
     }
 }
 
-/// How long the cluster is older than the command: not at all with the first seed, and always less than half the time until the first
-/// fault, so that the command still meets it.
+/// Returns how long the cluster runs before the application starts. The delay is zero for the first seed. It is always less than
+/// half the time until the first fault, so that the application still encounters that fault.
 fn head_start<'s>(scenarios: impl Iterator<Item = &'s Scenario>, seed: u64) -> Duration {
     let faults = scenarios.flat_map(|scenario| &scenario.faults);
     let times = faults.filter_map(|fault| if let When::At(at) = &fault.when { Some(*at) } else { None });
     part_of(Duration(times.min().unwrap_or_default().0 / 2), seed)
 }
 
-/// Another part of a time for each seed, and nothing for the first.
+/// Returns a fraction of `longest` that depends on the seed. The result is zero for the first seed.
 fn part_of(longest: Duration, seed: u64) -> Duration {
-    // The golden ratio spreads the numbers of a few seeds evenly.
+    // Multiplying by the golden ratio spreads even a few consecutive seeds evenly over the range.
     Duration(longest.0 * (seed.wrapping_sub(1).wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54) / 1_024)
 }
 

@@ -1,6 +1,6 @@
-//! The process of the application: started with the brokers' address, and ended with all its children.
+//! Starts the application with the broker addresses in its environment, and terminates it together with its child processes.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it starts and times a real program")]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "this module starts and times a real process")]
 
 use std::process::{Child, Command, ExitStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,29 +12,29 @@ use tribunal_serve::Caller;
 use super::foreground::Foreground;
 use crate::commands::problem::Problem;
 
-/// How often the command is looked at. The cluster goes on meanwhile.
+/// The interval at which the application's status is polled. The cluster keeps running in the meantime.
 const LOOK_EVERY: Duration = Duration::from_millis(5);
 
-/// How a command ended.
+/// The way in which the application exited.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum End {
-    /// With this status; `None`: a signal ended it.
+    /// The application exited with this status, or with `None` if a signal killed it.
     Exited(Option<i32>),
-    /// It took longer than it may, and was ended.
+    /// The application exceeded the timeout and was killed.
     TimedOut,
-    /// By Ctrl-C, by a signal to the test, or because the terminal was closed.
+    /// The test was interrupted by Ctrl-C, by a signal or because the terminal was closed.
     Interrupted,
 }
 
-/// Set by Ctrl-C, by SIGTERM, and when the terminal is closed.
+/// A flag that is set on Ctrl-C, on SIGTERM or when the terminal is closed.
 pub(super) type Interrupt = Arc<AtomicBool>;
 
-/// Returns the flag that these signals set from now on. A second signal ends the program at once.
+/// Installs the signal handlers and returns the flag that they set. A second signal exits the program immediately.
 pub(super) fn catch_signals() -> Result<Interrupt, Problem> {
     let flag = Interrupt::default();
     #[cfg(unix)]
     for signal in [signal_hook::consts::SIGINT, signal_hook::consts::SIGTERM, signal_hook::consts::SIGHUP] {
-        // In this order: the first signal finds the flag unset.
+        // Register the conditional handler first, so that the first signal sees the flag before setting it.
         signal_hook::flag::register_conditional_shutdown(signal, 130, Arc::clone(&flag))?;
         signal_hook::flag::register(signal, Arc::clone(&flag))?;
     }
@@ -44,14 +44,15 @@ pub(super) fn catch_signals() -> Result<Interrupt, Problem> {
 pub(super) struct Application {
     id: u32,
     ended: Arc<Mutex<Option<(End, Duration)>>>,
-    /// Given back when the command has ended.
+    /// Reclaims the terminal after the application has exited.
     _foreground: Option<Foreground>,
 }
 
 impl Application {
-    /// `is_quiet`: standard output belongs to the verdict, so the command writes to standard error.
+    /// Starts the application. If `is_quiet` is set, the application's output is redirected to standard error, so that standard
+    /// output contains only the verdict.
     ///
-    /// Errors: the command cannot be started.
+    /// Returns an error if the application cannot be started.
     pub(super) fn start(
         command: &[String],
         variables: Vec<(String, std::ffi::OsString)>,
@@ -59,19 +60,19 @@ impl Application {
         is_quiet: bool,
         (caller, interrupt): (Caller, &Interrupt),
     ) -> Result<Self, Problem> {
-        let Some((program, arguments)) = command.split_first() else { return Err(Problem::new("there is no command")) };
+        let Some((program, arguments)) = command.split_first() else { return Err(Problem::new("no command was given")) };
         let mut starting = Command::new(program);
         starting.args(arguments).envs(variables);
         if is_quiet {
             starting.stdout(std::io::stderr());
         }
-        // A group of its own, so that what it has started can be ended with it.
+        // Use a separate process group, so that the application's child processes can be killed with it.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut starting, 0);
         let child = starting.spawn().map_err(|error| {
             Problem::with_help(
-                format!("`{program}` cannot be started: {error}"),
-                "the command follows --, as in: tribunal test -- python3 app.py",
+                format!("cannot start `{program}`: {error}"),
+                "put the application's command after --, as in `tribunal test -- python3 app.py`",
             )
         })?;
         let (id, ended) = (child.id(), Arc::default());
@@ -85,14 +86,14 @@ impl Application {
         Ok(application)
     }
 
-    /// How it ended, and how long it took; `None` while it runs.
+    /// Returns how the application exited and how long it ran, or `None` if it is still running.
     pub(super) fn end(&mut self) -> Option<(End, Duration)> {
         self.ended.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
 impl Drop for Application {
-    /// No process is left behind, also if the test itself ends early.
+    /// Kills any remaining processes, even if the test itself exits early.
     fn drop(&mut self) {
         end_group(self.id);
     }
@@ -115,7 +116,8 @@ fn wait(mut child: Child, limit: Duration, interrupt: &AtomicBool) -> (End, Dura
     (end, began.elapsed())
 }
 
-/// Whether Ctrl-C has ended a command. With the terminal it gets that signal, and the test does not.
+/// Returns whether Ctrl-C killed the application. While the application is in the foreground, it receives SIGINT instead of the
+/// test.
 #[cfg(unix)]
 fn is_interrupted(status: ExitStatus) -> bool {
     use std::os::unix::process::ExitStatusExt as _;
@@ -128,11 +130,11 @@ fn is_interrupted(_: ExitStatus) -> bool {
     false
 }
 
-/// Ends the processes that a command has left.
+/// Kills the processes that remain in the application's process group.
 #[cfg(unix)]
 fn end_group(leader: u32) {
     let group = i32::try_from(leader).ok().and_then(rustix::process::Pid::from_raw);
-    // Without any left there is nothing to end.
+    // Ignore the error that occurs if no process remains.
     let _ = group.map(|group| rustix::process::kill_process_group(group, rustix::process::Signal::KILL));
 }
 

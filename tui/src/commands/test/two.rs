@@ -1,4 +1,4 @@
-//! An application between two clusters. Each is judged as one alone is, with the options that name it.
+//! Tests an application that uses two clusters. Each cluster is checked like a single cluster, using the options that refer to it.
 
 use std::sync::Arc;
 
@@ -22,16 +22,16 @@ impl Hosted for UnderTest {
     }
 }
 
-/// The test of two clusters.
+/// A test with two clusters.
 pub(super) struct TwoTests {
     whole: Test,
     pair: [Scenario; 2],
     parts: [Arc<Part>; 2],
-    /// `--each` from a topic of one cluster to one of the other, with the index of the first.
+    /// The `--each` expectations that span both clusters, each with the index of its source cluster.
     across: Vec<(usize, Each)>,
 }
 
-/// What is about one cluster.
+/// The part of the test that concerns one cluster.
 struct Part {
     test: Test,
     scenario: Scenario,
@@ -40,7 +40,7 @@ struct Part {
 }
 
 impl TwoTests {
-    /// Errors: a mistake in a scenario; an option does not say which cluster it is for.
+    /// Prepares the test. Returns an error if a scenario is invalid or if an option does not identify a cluster.
     pub(super) fn of(whole: &Test, first: &str, second: &str) -> Result<Self, Problem> {
         let pair = pair::read(first, second)?;
         let [west, east] = pair::addresses(&pair, &whole.port, &whole.advertise)?;
@@ -60,9 +60,9 @@ impl TwoTests {
         Ok(Self { whole: whole.clone(), pair, parts, across })
     }
 
-    /// Runs the command once. Returns whether the verdict is met.
+    /// Runs the application once. Returns whether the test passed.
     pub(super) fn run(&self, round: Round, interrupt: &Interrupt) -> Result<bool, Problem> {
-        // The same for both, so that a fault at 2s strikes at one moment in both.
+        // Both clusters use the same start time, so that a fault at 2s fires simultaneously in both.
         let (now, head_start) = (tribunal_serve::now(), super::head_start(self.pair.iter(), round.seed));
         let starts = self.parts.clone().map(|part| {
             move |end: LineEnd| part.test.begin(Some(&part.scenario), &part.address, (round, now, head_start), Some(end))
@@ -111,12 +111,13 @@ impl TwoTests {
                 return Ok(end);
             }
             if let Some(cluster) = clusters.iter().find(|cluster| cluster.is_over()) {
-                return Err(Problem::new(format!("the simulated cluster {} cannot run on", cluster.name)));
+                return Err(Problem::new(format!("the simulated cluster {} has stopped", cluster.name)));
             }
         }
     }
 
-    /// Judges `--each` for the topics of one cluster that are made from those of the other.
+    /// Evaluates the `--each` expectations whose output topic is in the cluster `index` and whose input topic is in the other
+    /// cluster.
     fn judge_copies(&self, [west, east]: &[ClusterThread<UnderTest>; 2], index: usize) -> Result<Vec<Judged>, Problem> {
         let (from, to) = if index == 0 { (east, west) } else { (west, east) };
         let records = |cluster: &ClusterThread<UnderTest>, named: &str| {
@@ -130,15 +131,16 @@ impl TwoTests {
             .collect()
     }
 
-    /// Returns whether the verdict is met.
+    /// Prints the verdicts of both clusters. Returns whether the test passed.
     fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[Told], seed: u64) -> Result<bool, Problem> {
         let named = || clusters.iter().map(|cluster| &cluster.name).zip(told);
-        let mut reasons: Vec<String> = named().filter(|(_, told)| !told.is_met).map(|(name, _)| format!("see {name}")).collect();
+        let mut reasons: Vec<String> = named().filter(|(_, told)| !told.is_met).map(|(name, _)| format!("the test failed in cluster {name}")).collect();
         let has_line_fault = self.pair.iter().any(|scenario| !scenario.line_faults().is_empty());
         if has_line_fault && !clusters.iter().any(ClusterThread::is_line_crossed) && !self.whole.allow.contains(&Allowed::Unused) {
             let [west, east] = clusters.each_ref().map(|cluster| &cluster.name);
             reasons.push(format!(
-                "no application crossed the line, so its fault tested nothing (a client of {west} does if its client.id begins with `{east}-`)"
+                "no application used the link between the clusters, so the fault on that link tested nothing (a client of \
+                 {west} uses the link if its client.id starts with `{east}-`)"
             ));
         }
         if self.whole.json {
@@ -147,28 +149,28 @@ impl TwoTests {
             return Ok(reasons.is_empty());
         }
         for (name, told) in named() {
-            // Only the last line begins with the verdict, which is that of both.
+            // Indent each cluster's verdict, so that only the last line starts with a verdict, which covers both clusters.
             let (rows, verdict) = told.text.rsplit_once("\n\n").unwrap_or(("", &told.text));
-            output::line(&format!("\n{name}\n{}\n  {:<9} {verdict}", rows.trim_start_matches('\n'), "verdict"))?;
+            output::line(&format!("\n{name}\n{}\n  {:<10} {verdict}", rows.trim_start_matches('\n'), "verdict"))?;
         }
         output::line(&if reasons.is_empty() {
-            "\nmet: in both clusters".to_owned()
+            "\nPASSED: the test passed in both clusters".to_owned()
         } else {
-            format!("\nNOT MET: {}", reasons.join("; "))
+            format!("\nFAILED: {}", reasons.join("; "))
         })?;
         Ok(reasons.is_empty())
     }
 }
 
-/// Gives each cluster the options that name it. Returns those that are about both.
+/// Assigns each option to the cluster that it refers to. Returns the `--each` expectations that span both clusters.
 fn share_options(whole: &Test, pair: &[Scenario; 2], tests: &mut [Test; 2]) -> Result<Vec<(usize, Each)>, Problem> {
     let split = |option: &str, text: &str| -> Result<(usize, String), Problem> {
         let found =
             text.split_once('/').and_then(|(name, rest)| Some((pair.iter().position(|one| one.name == name)?, rest.to_owned())));
         found.ok_or_else(|| {
             let ([west, east], bare) = (pair, text.split_once('/').map_or(text, |(_, bare)| bare));
-            let help = format!("write {}/{bare} or {}/{bare}", west.name, east.name);
-            Problem::with_help(format!("{option}: `{text}` names neither of the two clusters"), help)
+            let help = format!("use {}/{bare} or {}/{bare}", west.name, east.name);
+            Problem::with_help(format!("{option}: `{text}` does not identify a cluster"), help)
         })
     };
     let [west, east] = tests;

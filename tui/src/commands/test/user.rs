@@ -1,4 +1,5 @@
-//! `--user`: the command logs in. It finds its password or its certificate in files, which a fault may replace while it runs.
+//! `--user` makes the application authenticate. The application reads its password or certificate from files, which a fault may
+//! replace while it runs.
 
 use std::ffi::OsString;
 
@@ -13,27 +14,29 @@ use crate::commands::serve::security::{check_name, user_name, users_of};
 
 #[derive(Args, Clone, Debug)]
 pub(super) struct UserOptions {
-    /// Let the command log in as one of the scenario's [[users]]; if it has none, as a user who may do everything. It gets
-    /// KAFKA_SECURITY_PROTOCOL, KAFKA_SASL_MECHANISM, KAFKA_USER and KAFKA_PASSWORD_FILE, and all settings in the files
-    /// KAFKA_CLIENT_PROPERTIES (Java) and KAFKA_CLIENT_CONF (librdkafka).
+    /// Authenticate the application as one of the scenario's [[users]], or as a super user if the scenario has no users. The
+    /// application receives KAFKA_SECURITY_PROTOCOL, KAFKA_SASL_MECHANISM, KAFKA_USER and KAFKA_PASSWORD_FILE.
+    /// KAFKA_CLIENT_PROPERTIES (Java) and KAFKA_CLIENT_CONF (librdkafka) point to complete client configuration files.
     #[arg(long, value_name = "NAME", value_parser = user_name)]
     user: Option<String>,
-    /// Let the ports have TLS, as they do if the scenario has [[certificates]]. The command gets KAFKA_CA_FILE.
+    /// Enable TLS, which is the default if the scenario has [[certificates]]. The application receives KAFKA_CA_FILE.
     #[arg(long)]
     tls: bool,
-    /// The same, and the user shows a certificate instead of a password: KAFKA_CERTIFICATE_FILE and KAFKA_KEY_FILE.
+    /// Enable TLS, and authenticate the user with a client certificate instead of a password. The application receives
+    /// KAFKA_CERTIFICATE_FILE and KAFKA_KEY_FILE.
     #[arg(long, requires = "user")]
     mtls: bool,
 }
 
-/// The files of one run. They are removed with it.
+/// The temporary directory for the credentials of one run. The directory is removed when the run ends.
 pub(super) struct UserFolder {
     _folder: TempDir,
     pub(super) protection: Protection,
 }
 
 impl UserOptions {
-    /// The cluster with the user, and a folder if the ports are protected. Errors: the scenario has other users.
+    /// Adds the user to the cluster, and creates a directory for the credentials if security is enabled. Returns an error if the
+    /// scenario defines users and `--user` does not name one of them.
     pub(super) fn apply(
         &self,
         mut cluster: ClusterText,
@@ -41,14 +44,14 @@ impl UserOptions {
     ) -> Result<(ClusterText, Option<UserFolder>), Problem> {
         let users = users_of(scenario);
         self.user.as_deref().map_or(Ok(()), check_name)?;
-        let help = format!("write --user {}", users.join(" or --user "));
+        let help = format!("pass --user {}", users.join(" or --user "));
         match self.user.as_deref() {
             Some(name) if users.is_empty() => cluster = cluster.with_super_user(name),
             Some(name) if !users.contains(&name) => {
                 return Err(Problem::with_help(format!("the scenario has no user `{name}`"), help));
             }
             None if !users.is_empty() => {
-                return Err(Problem::with_help("the scenario has users, so the command has to be one", help));
+                return Err(Problem::with_help("the scenario defines users, so the application must authenticate as one of them", help));
             }
             Some(_) | None => {}
         }
@@ -61,7 +64,7 @@ impl UserOptions {
         Ok((cluster, Some(UserFolder { _folder: folder, protection })))
     }
 
-    /// The environment of the command. It has the names of files, and no password.
+    /// Returns the application's environment variables. They contain file paths but never a password.
     pub(super) fn variables(
         &self,
         folder: &UserFolder,

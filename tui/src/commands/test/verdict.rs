@@ -1,11 +1,11 @@
-//! What is said of an application at the end of its test.
+//! The report that `tribunal test` prints after the application has exited.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use tribunal::event::FaultIndex;
+use tribunal::event::{FaultIndex, counted};
 use tribunal_serve::application::Findings;
 
 use super::Allowed;
@@ -14,46 +14,46 @@ use super::expected::{Judged, seconds};
 use super::process::End;
 use crate::commands::output::in_line;
 
-/// How many partitions or groups are named.
+/// The maximum number of partitions or groups listed for each kind of finding.
 const NAMED: usize = 8;
 
 pub(super) struct Report<'a> {
     pub(super) findings: Findings,
-    /// Only the beginning of the run could be kept, and this is about that part.
+    /// Whether the run exceeded the trace's size limit, in which case the report covers only the beginning of the run.
     pub(super) is_cut_short: bool,
-    /// What `--count` and its like ask for.
+    /// The results of `--count` and the other expectations.
     pub(super) expected: Vec<Judged>,
-    /// The faults of the scenario, as it writes them.
+    /// The text of each fault in the scenario.
     pub(super) faults: Vec<String>,
-    /// The scenario has random faults.
+    /// Whether the scenario has random faults.
     pub(super) has_chaos: bool,
-    /// The faults of answers, those of the scenario among them.
+    /// The response faults from both the command line and the scenario.
     pub(super) answers: Vec<HarmedAnswers>,
-    /// Who was refused and why, and how often.
+    /// Each message about a rejected client, with the number of times that it occurred.
     pub(super) refusals: BTreeMap<String, u64>,
-    /// The faults of rights and passwords that no request or login has met.
+    /// The ACL and password faults that affected no request and no authentication attempt.
     pub(super) untried: Vec<FaultIndex>,
     pub(super) end: End,
     pub(super) took: Duration,
     pub(super) allowed: &'a [Allowed],
-    /// The reason if no client has connected.
+    /// The failure reason to report if no client connected.
     pub(super) never_connected: String,
 }
 
 impl Report<'_> {
-    /// Whether the command succeeded, and all that happened is allowed.
+    /// Returns whether the application succeeded and every problem that occurred is allowed.
     pub(super) fn is_met(&self) -> bool {
         self.end.is_success() && self.reasons().is_empty()
     }
 
-    /// What happened that is not allowed.
+    /// Returns a description of each problem that is not allowed.
     fn reasons(&self) -> Vec<&str> {
-        let unused = (!self.unused().is_empty()).then_some(("unused", "a fault never happened, so nothing was tested by it"));
+        let unused = (!self.unused().is_empty()).then_some(("unused", "a fault never took effect, so it tested nothing"));
         let is_allowed = |word: &str| self.allowed.iter().any(|allowed| allowed.word() == word);
         let found = self.findings.complaints().into_iter().chain(unused).filter(|(word, _)| !is_allowed(word));
-        // A program that reads its address from elsewhere has tested nothing here.
+        // An application that takes its broker addresses from somewhere else has not been tested.
         let idle = (self.findings.clients == 0).then_some(self.never_connected.as_str());
-        let cut_short = self.is_cut_short.then_some("the run was too long to be judged whole; its trace has no more room");
+        let cut_short = self.is_cut_short.then_some("the run was too long to be checked completely, because its trace reached the size limit");
         let expected = self.expected.iter().filter_map(|judged| judged.instead.as_deref());
         idle.into_iter().chain(cut_short).chain(found.map(|(_, why)| why)).chain(expected).collect()
     }
@@ -64,7 +64,7 @@ impl Report<'_> {
             |fault: FaultIndex| struck.contains(&fault) && !too_early.contains(&fault) && !self.untried.contains(&fault);
         let is_unused = |index: usize| {
             let index = u16::try_from(index).map(FaultIndex).unwrap_or_default();
-            // One of answers has only happened when there was a call for it.
+            // A response fault counts as used only if it affected a response.
             !has_tested(index) && self.answers.iter().all(|answer| answer.fault != index)
         };
         let faults = self.faults.iter().enumerate().filter(|(index, _)| is_unused(*index)).map(|(_, fault)| fault.as_str());
@@ -74,18 +74,18 @@ impl Report<'_> {
         faults.chain(answers).chain(random).collect()
     }
 
-    /// What was tested and held.
+    /// Describes the properties that were tested and passed.
     fn praise(&self) -> String {
         let Findings { written, groups, unjudged, .. } = &self.findings;
         let is_kept = |what: &Allowed| !self.allowed.contains(what);
-        let records = (*written > 0 && is_kept(&Allowed::Lost)).then(|| format!("all {written} acknowledged records are there"));
-        let once = (*written > 0 && is_kept(&Allowed::Doubled)).then(|| "none is stored twice".to_owned());
-        let order = (*written > 0 && is_kept(&Allowed::Disorder)).then(|| "they are in order".to_owned());
-        let read = (*groups > unjudged.len() && is_kept(&Allowed::Unread)).then(|| "its groups have read everything".to_owned());
+        let records = (*written > 0 && is_kept(&Allowed::Lost)).then(|| format!("{} acknowledged and none lost", counted(written, "record")));
+        let once = (*written > 0 && is_kept(&Allowed::Doubled)).then(|| "no record was duplicated".to_owned());
+        let order = (*written > 0 && is_kept(&Allowed::Disorder)).then(|| "no record was reordered".to_owned());
+        let read = (*groups > unjudged.len() && is_kept(&Allowed::Unread)).then(|| "the consumer groups read every record".to_owned());
         let expected = self.expected.iter().map(|judged| judged.expected.clone());
         let said: Vec<String> = records.into_iter().chain(once).chain(order).chain(read).chain(expected).collect();
         if said.is_empty() {
-            "the command succeeded; it wrote and read nothing that could be judged".to_owned()
+            "the application succeeded, but it did not write or read any records that could be checked".to_owned()
         } else {
             said.join(", ")
         }
@@ -109,60 +109,58 @@ impl Report<'_> {
         } = &self.findings;
         let mut text = String::from("\n");
         let mut row = |name: &str, what: &str| {
-            let _ = writeln!(text, "  {name:<9} {what}");
+            let _ = writeln!(text, "  {name:<10} {what}");
         };
         let end = match &self.end {
-            End::Exited(Some(status)) => format!("ended with status {status}"),
-            End::Exited(None) => "was ended by a signal".to_owned(),
-            End::TimedOut => "did not end, and was stopped (--timeout)".to_owned(),
+            End::Exited(Some(status)) => format!("exited with status {status}"),
+            End::Exited(None) => "was killed by a signal".to_owned(),
+            End::TimedOut => "exceeded --timeout and was killed".to_owned(),
             End::Interrupted => "was interrupted".to_owned(),
         };
         row("command", &format!("{end} after {:.1} s", self.took.as_secs_f64()));
         if *stored > 0 {
-            let wait = longest_wait.as_millis();
-            row(
-                "written",
-                &format!("{written} records acknowledged, {stored} stored; the longest wait for an answer was {wait} ms"),
-            );
+            let (written, wait) = (counted(written, "record"), longest_wait.as_millis());
+            row("written", &format!("{written} acknowledged, {stored} stored; the slowest response took {wait} ms"));
         }
         for (partition, lost) in lost.iter().take(NAMED) {
-            row("lost", &format!("{} acknowledged records of {partition}: {}", lost.records, lost.why));
+            row("lost", &format!("{} in {partition}: {}", counted(lost.records, "acknowledged record"), lost.why));
         }
         for (partition, count) in doubled.iter().take(NAMED) {
-            row("doubled", &format!("{count} records of {partition} are stored twice"));
+            row("duplicates", &format!("{} stored twice in {partition}", counted(count, "record")));
         }
         for (partition, count) in disorder.iter().take(NAMED) {
-            row("disorder", &format!("{count} records of {partition} are stored behind later ones"));
+            row("reordered", &format!("{} stored out of order in {partition}", counted(count, "record")));
         }
         for (topic, count) in scattered.iter().take(NAMED) {
-            row("scattered", &format!("{count} keys of {topic} have records in several partitions"));
+            row("scattered", &format!("{} spread over several partitions of {topic}", counted(count, "key")));
         }
         for (group, wait) in slowest.iter().take(NAMED) {
-            row("read", &format!("the group {} took at most {} from a record to its commit", in_line(group), seconds(*wait)));
+            row("read", &format!("group {} took at most {} to commit a record after it was written", in_line(group), seconds(*wait)));
         }
         for ((group, partition), count) in unread.iter().take(NAMED) {
-            row("unread", &format!("{count} records of {partition} by the group {}", in_line(group)));
+            row("unread", &format!("group {} did not commit {} in {partition}", in_line(group), counted(count, "record")));
         }
         for (group, why) in unjudged.iter().take(NAMED) {
-            row("unjudged", &format!("the group {}: {why}", in_line(group)));
+            row("unchecked", &format!("group {}: {why}", in_line(group)));
         }
         for HarmedAnswers { text, count, .. } in self.answers.iter().filter(|answer| answer.count > 0) {
-            row("harmed", &format!("answers by `{text}`: {count}"));
+            row("injected", &format!("`{text}` affected {}", counted(count, "response")));
         }
         for id in open.iter().take(NAMED) {
-            row("open", &format!("the last transaction of {}", in_line(id)));
+            row("open", &format!("the last transaction of {} was neither committed nor aborted", in_line(id)));
         }
         for (what, times) in self.refusals.iter().take(NAMED) {
-            row("refused", &format!("{what} ({times}×)"));
+            row("rejected", &format!("{what} ({times}×)"));
         }
         for fault in self.unused() {
             let is_it = |index: &FaultIndex| {
                 self.findings.struck.contains(index) && self.faults.get(usize::from(index.0)).is_some_and(|text| text == fault)
             };
             let why = if self.untried.iter().any(is_it) {
-                "met no request that needs the right, and no login: open connections keep theirs, unless connections.max.reauth.ms ends it"
+                "had no effect, because no later request needed the permission and no client authenticated again; open \
+                 connections stay authenticated unless connections.max.reauth.ms expires their sessions"
             } else {
-                "never happened while the command was connected"
+                "never fired while the application was connected"
             };
             row("unused", &format!("the fault `{fault}` {why}"));
         }
@@ -172,16 +170,16 @@ impl Report<'_> {
         let mut reasons = self.reasons();
         match self.end {
             End::Interrupted => reasons.insert(0, "the test was interrupted"),
-            _ if !self.end.is_success() => reasons.insert(0, "the command failed"),
+            _ if !self.end.is_success() => reasons.insert(0, "the application failed"),
             _ => {}
         }
         let verdict =
-            if reasons.is_empty() { format!("met: {}", self.praise()) } else { format!("NOT MET: {}", reasons.join("; ")) };
+            if reasons.is_empty() { format!("PASSED: {}", self.praise()) } else { format!("FAILED: {}", reasons.join("; ")) };
         let _ = write!(text, "\n{verdict}");
         text
     }
 
-    /// The same for programs, which depend on its keys.
+    /// Returns the report as JSON. Other programs depend on the keys.
     pub(super) fn json(&self, seed: u64, notes: &[String]) -> Value {
         let findings = &self.findings;
         let status = if let End::Exited(status) = self.end { status } else { None };
