@@ -1,7 +1,9 @@
-//! What happened in a run, and whether Kafka's promises held: [`trace`] records events and shows them as text, views and causes;
-//! [`check`] judges them; [`marks`] names the rare situations that it came into. They know the events of a run and nothing else of it.
+//! Analyzes what happened in a run and whether Kafka's guarantees held.
 //!
-//! Programs import these modules from the crate `tribunal`.
+//! [`trace`] records events and presents them as text, views and causal chains. [`check`] evaluates the events against each
+//! guarantee. [`marks`] reports the coverage points that the run reached. All three modules depend only on the run's events.
+//!
+//! Programs import these modules from the `tribunal` crate.
 
 pub mod check;
 pub mod marks;

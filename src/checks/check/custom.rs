@@ -1,8 +1,7 @@
-//! Checks that a program brings along, beside those in this folder.
+//! Custom checks, which a program can add to the built-in checks.
 //!
-//! A check sees each event twice: before and after the shared [`RunState`] has taken it up. What the event changed is the difference.
-//!
-//! Called by: `trial`, for `Trial::with_check`.
+//! A custom check sees each event twice, once before and once after the shared [`RunState`] applies the event. The check can
+//! compare the two states to find out what the event changed.
 
 use super::checks::Checks;
 use super::{CheckResult, Status};
@@ -10,32 +9,32 @@ use crate::check::shared::run_state::RunState;
 use tribunal_model::event::{ConnectionNumber, Event};
 use tribunal_model::ids::Step;
 
-/// A check of your own. It is made anew for each run.
+/// A user-defined check. Each run uses a new instance of the check.
 pub trait CustomCheck {
-    /// Its name in the results, such as `billed-once`.
+    /// Returns the name under which the check appears in the results, such as `billed-once`.
     fn name(&self) -> &'static str;
 
-    /// An event that the state does not know of yet. Errors: what is wrong, in a sentence.
+    /// Called before the state applies an event. To report a violation, return an error that describes it in one sentence.
     fn before(&mut self, _event: &Event, _state: RunState<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// The same event, when the state has taken it up. Errors: what is wrong, in a sentence.
+    /// Called after the state has applied an event. To report a violation, return an error that describes it in one sentence.
     fn after(&mut self, event: &Event, state: RunState<'_>) -> Result<(), String>;
 
-    /// The run has ended. Errors: what is wrong, in a sentence.
+    /// Called when the run has ended. To report a violation, return an error that describes it in one sentence.
     fn end(&mut self, _state: RunState<'_>) -> Result<(), String> {
         Ok(())
     }
 
-    /// How many cases it has judged. A check without any has tested nothing, and its result says so.
+    /// Returns the number of cases that the check has evaluated. A check that evaluated no cases is reported as not exercised.
     fn cases(&self) -> u64;
 }
 
-/// An own check during a run.
+/// The state of a custom check during a run.
 pub struct Watched<'a> {
     check: &'a mut dyn CustomCheck,
-    /// The first violation. Nothing is judged after it.
+    /// The first violation. The check receives no further events after a violation.
     violation: Option<(Option<Step>, String)>,
 }
 
@@ -45,12 +44,12 @@ impl<'a> Watched<'a> {
         Self { check, violation: None }
     }
 
-    /// Passes an event to the check and to the others.
+    /// Passes an event to both the custom check and the built-in checks.
     pub fn observe(&mut self, event: &Event, checks: &mut Checks) {
         self.observe_from(event, ConnectionNumber::default(), checks);
     }
 
-    /// `sender`: the connection of the record that the event may tell of.
+    /// Like [`Self::observe`], but also takes `sender`, the connection that carried the event's record, if any.
     pub(super) fn observe_from(&mut self, event: &Event, sender: ConnectionNumber, checks: &mut Checks) {
         if self.violation.is_some() {
             return checks.observe_from(event, sender);
@@ -61,14 +60,14 @@ impl<'a> Watched<'a> {
         self.violation = judged.err().map(|detail| (Some(event.step), detail));
     }
 
-    /// Its row in the table of checks.
+    /// Finishes the custom check and returns its result.
     #[must_use]
     pub fn finish(self, checks: &Checks) -> CheckResult {
         let Self { check, violation } = self;
         let found = violation.or_else(|| check.end(checks.state()).err().map(|detail| (None, detail)));
         let (status, step, detail) = match (found, check.cases()) {
             (Some((step, detail)), _) => (Status::Violated, step, detail),
-            (None, 0) => (Status::NotExercised, None, "it had nothing to judge".to_owned()),
+            (None, 0) => (Status::NotExercised, None, "the check evaluated no cases".to_owned()),
             (None, cases) => (Status::Ok, None, format!("cases: {cases}")),
         };
         CheckResult { name: check.name(), status, decides: true, step, place: None, detail, known: None }

@@ -1,8 +1,6 @@
-//! The findings of a check, and its row in the table of checks.
+//! Collects the findings of a check and converts them into the check's result.
 //!
-//! Invariant: the first violation stays; later ones are usually its consequences.
-//!
-//! Called by: every check.
+//! Invariant: only the first violation is kept, because later violations are usually consequences of the first.
 
 use super::list::RunEnd;
 use super::{CheckResult, Claim, KafkaFault, Place, Status};
@@ -11,18 +9,17 @@ use tribunal_model::event::Event;
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
 
-/// The event being judged, and the names of its run.
+/// The event that is being evaluated, together with the run's names.
 #[derive(Clone, Copy)]
 pub(super) struct CheckContext<'a> {
     pub(super) event: &'a Event,
     pub(super) names: &'a Names,
 }
 
-/// A violation.
 #[derive(Clone, Debug)]
 struct Violation {
     step: Step,
-    /// The process and time of its event; `None` for a finding at the end of the run.
+    /// The process and time of the violating event, or `None` for a violation found at the end of the run.
     by: Option<(ProcessId, Instant)>,
     place: Option<Place>,
     detail: String,
@@ -38,17 +35,17 @@ pub(super) struct Finding {
 }
 
 impl Finding {
-    /// Counts one case that the check has judged.
+    /// Counts one case that the check has evaluated.
     pub(super) fn judge(&mut self) {
         self.judged += 1;
     }
 
-    /// Counts as many cases.
+    /// Counts `count` cases that the check has evaluated.
     pub(super) fn judge_cases(&mut self, count: u64) {
         self.judged += count;
     }
 
-    /// Whether there is a violation: then the check stops.
+    /// Returns whether the check has found a violation. A check stops evaluating events after its first violation.
     pub(super) fn is_violated(&self) -> bool {
         self.violated.is_some()
     }
@@ -58,14 +55,14 @@ impl Finding {
         self.violated.get_or_insert_with(|| Violation::at(ctx.event, place, detail));
     }
 
-    /// A violation that only the end of the run shows.
+    /// Records a violation that can be detected only at the end of the run.
     pub(super) fn violate_at_end(&mut self, place: Place, detail: String) {
         self.judged += 1;
         self.violated.get_or_insert(Violation { step: Step::NONE, by: None, place: Some(place), detail });
     }
 
-    /// Takes back a violation of this partition from the same turn, because a disk fault of this process explains it. The event of
-    /// the fault comes after its consequences.
+    /// Retracts a violation that the event's process caused in `partition` at the same instant, because a disk fault explains the
+    /// violation. The event for a disk fault is emitted after the events for its consequences.
     pub(super) fn forgive(&mut self, event: &Event, partition: TopicPartition) {
         let is_same = |found: &Violation| {
             found.by == Some((event.process, event.at)) && found.place.is_some_and(|place| place.partition == partition)
@@ -73,17 +70,17 @@ impl Finding {
         self.violated = self.violated.take().filter(|found| !is_same(found));
     }
 
-    /// Adds the cases that another finding of the same claim has judged.
+    /// Adds the number of cases evaluated by another finding for the same check.
     pub(super) fn add(&mut self, other: &Self) {
         self.judged += other.judged;
     }
 
-    /// Notes a violation that the settings allow.
+    /// Records a violation that the run's settings allow.
     pub(super) fn note_unpromised(&mut self, ctx: CheckContext<'_>, place: Place, detail: String) {
         self.unpromised.get_or_insert_with(|| Violation::at(ctx.event, Some(place), detail));
     }
 
-    /// A violation that is a known fault of Apache Kafka, if `fault` says so.
+    /// Records a violation, or a known Apache Kafka bug if `fault` is set.
     pub(super) fn violate_unless(
         &mut self,
         ctx: CheckContext<'_>,
@@ -100,7 +97,7 @@ impl Finding {
         }
     }
 
-    /// The promise, unless the only violation was one that the settings allow.
+    /// Returns `promise`, or withdraws the guarantee if the only violation was one that the settings allow.
     pub(super) fn unless_beyond(&self, promise: ClaimPromise) -> ClaimPromise {
         if promise.made && self.violated.is_none() && self.unpromised.is_some() {
             return ClaimPromise::when(false, "every eligible replica had an unclean shutdown (KIP-966)");
@@ -108,13 +105,13 @@ impl Finding {
         promise
     }
 
-    /// The claim holds at the end of the run, but another failure would break it.
+    /// Records that the property holds at the end of the run but that one more failure would violate it.
     pub(super) fn warn(&mut self, place: Place, detail: String) {
         self.risk.get_or_insert(Violation { step: Step::NONE, by: None, place: Some(place), detail });
     }
 
-    /// The row of a check that judges partitions and the metadata log by one claim. They have different promises, and a violation
-    /// in the metadata causes those in the partitions.
+    /// Returns the result of a check that covers both data partitions and the metadata log. The two have different guarantees. A
+    /// violation in the metadata log takes precedence, because it causes the violations in data partitions.
     pub(super) fn result_with_metadata(mut self, metadata: Self, claim: &Claim, end: &RunEnd<'_>) -> CheckResult {
         if metadata.is_violated() {
             return metadata.result(claim, end.promises.quorum_keeps(), end);
@@ -124,10 +121,10 @@ impl Finding {
         self.result(claim, promise, end)
     }
 
-    /// The check's row in the table.
+    /// Returns the check's result.
     ///
-    /// A claim that is broken without being promised has the status `not-promised` and the violation in its detail, unless the
-    /// expectation names it; a broken advisory claim has the status `violated` and does not decide.
+    /// If a property is violated but not guaranteed, the status is `not-promised` and the detail describes the violation, unless
+    /// the scenario's expectation names the check. A violated advisory check has the status `violated` but does not fail the run.
     pub(super) fn result(self, claim: &Claim, promise: ClaimPromise, end: &RunEnd<'_>) -> CheckResult {
         let named = end.promises.named.contains(claim.name);
         let decides = named || (promise.made && !claim.advisory);
@@ -141,10 +138,10 @@ impl Finding {
             known: None,
         };
         let (fault, known) = self.known.unzip();
-        // An expectation that names the claim asks for what Kafka does, fault or not.
+        // If the expectation names the check, a violation counts even when a known Kafka bug caused it.
         let (violated, known) = if named { (self.violated.or(known), None) } else { (self.violated, known) };
         result.known = fault;
-        // An expectation that names the claim asks whether it was broken, allowed by the settings or not.
+        // If the expectation names the check, a violation counts even when the settings allow it.
         let broken = if promise.made && !named { violated } else { violated.or(self.unpromised) };
         match broken {
             Some(evidence) if promise.made || named => {
@@ -157,13 +154,13 @@ impl Finding {
                 result.step = evidence.step.some();
                 result.place = evidence.place;
                 result.status = Status::NotPromised;
-                result.detail = format!("{}; it happened: {}", promise.reason, evidence.detail);
+                result.detail = format!("{}; in this run, {}", promise.reason, evidence.detail);
             }
             None if let (Some(fault), Some(evidence)) = (fault, known) => {
                 result.step = evidence.step.some();
                 result.place = evidence.place;
                 result.status = Status::NotPromised;
-                result.detail = format!("{fault}; it happened: {}", evidence.detail);
+                result.detail = format!("{fault}; in this run, {}", evidence.detail);
             }
             None if !promise.made && !named => {
                 result.status = Status::NotPromised;
@@ -192,18 +189,18 @@ impl Violation {
     }
 }
 
-/// Whether a run promises a claim, and if not, why.
+/// Whether a run's settings guarantee a property and, if not, the reason.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClaimPromise {
     pub(super) made: bool,
-    /// Why it is not promised.
+    /// The reason why the property is not guaranteed.
     pub(super) reason: &'static str,
 }
 
 impl ClaimPromise {
     pub(super) const MADE: Self = Self { made: true, reason: "" };
 
-    /// Promised if the condition holds; otherwise `reason` says why not.
+    /// Creates a guarantee that applies if `made` is true. Otherwise, `reason` explains why the guarantee does not apply.
     pub(super) fn when(made: bool, reason: &'static str) -> Self {
         Self { made, reason }
     }

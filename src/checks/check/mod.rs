@@ -1,23 +1,27 @@
-//! The checks: one claim each, in a file of its own. They read events only.
+//! The checks, each of which verifies one property and is defined in a separate file.
 //!
-//! Checks never read the state of a broker. They run with a live run (`explore` keeps no trace) and on a saved trace with the same
-//! code. They share one state of the run ([`shared`]), with the ledger: the committed log, and each replica's difference from it.
+//! Checks read only events and never inspect a broker's state. The same code runs on a live run (`explore` keeps no trace) and on a
+//! saved trace. All checks share one model of the run ([`shared`]). That model includes the ledger, which holds the committed log
+//! and each replica's differences from that log.
 //!
-//! Invariant: an event costs work for its own records only; most events concern no check and cost a match.
+//! Invariant: the cost of an event depends only on the records in that event. Most events are irrelevant to every check and cost
+//! only a `match`.
 //!
-//! | folder | whether |
+//! | directory | property |
 //! |---|---|
-//! | `durability` · `replicas` | records survive · the copies of a partition agree |
-//! | `clients` · `transactions` · `group` | each record is stored and read once, in order · a transaction is whole · each partition has one owner |
-//! | `rights` | nobody reads or writes without an ACL for it |
-//! | `storage` · `quorum` | retention and compaction delete what they may · the metadata quorum keeps its rules |
-//! | `shared` | (no check) what they share |
+//! | `durability` | Records are not lost. |
+//! | `replicas` | The replicas of a partition agree. |
+//! | `clients` | Each record is stored and read once, in order. |
+//! | `transactions` | Transactions are atomic. |
+//! | `group` | Each partition has one owner in a consumer group. |
+//! | `rights` | No client reads or writes without an ACL that allows it. |
+//! | `storage` | Retention and compaction delete only the records that they are allowed to delete. |
+//! | `quorum` | The metadata quorum follows the rules of its protocol. |
+//! | `shared` | This directory holds the shared state and contains no checks. |
 //!
-//! Where to start: a claim's file says what it promises, at which event it is violated, and when it is not exercised or not
-//! promised. `shared/state` takes the events up, and tells the checks of each [`change`]. [`loss`] explains a lost record in twelve lines.
-//!
-//! Called by: `trial`, and `tribunal check` for a saved trace.
-//!
+//! Each check's file explains the property, the event that violates it, and when the check is not exercised or not guaranteed.
+//! `shared/state` applies the events and notifies the checks of each [`change`]. [`loss`] explains a lost record in at most twelve
+//! lines.
 
 pub mod account;
 mod assertions_hold;
@@ -59,41 +63,42 @@ pub use shared::run_state::{CommittedRecord, RunState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Claim {
-    /// Its name, as scenarios, the command line and the book use it.
+    /// The check's name, as used in scenarios, on the command line and in the book.
     pub name: &'static str,
-    /// One sentence, printed wherever the name is.
+    /// A one-sentence statement of the property, which is printed together with the name.
     pub sentence: &'static str,
-    /// The cases that exercise the claim, as a plural that can be counted.
+    /// A plural noun phrase for the cases that exercise the check. The result shows the phrase together with a count.
     pub needs: &'static str,
-    /// What to say of a run without such a case.
+    /// The message to show if a run has no case that exercises the check.
     pub unexercised: &'static str,
-    /// It shows the cost of something that nothing promises, and decides a run only if the expectation names it.
+    /// Whether the check is advisory. An advisory check shows the impact of a property that Kafka does not guarantee, and affects a
+    /// run's outcome only if the expectation names the check.
     pub advisory: bool,
 }
 
-/// The claim of this name.
+/// Returns the check with the given name.
 #[must_use]
 pub fn claim(name: &str) -> Option<&'static Claim> {
     CLAIMS.iter().find(|claim| claim.name == name)
 }
 
-/// The result of a claim in a run.
+/// The outcome of a check in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
-    /// It was exercised and held.
+    /// The check was exercised and passed.
     Ok,
-    /// It held, but another failure would break it.
+    /// The check passed, but one more failure would violate the property.
     AtRisk,
-    /// It was violated.
+    /// The property was violated.
     Violated,
-    /// No event could have violated it.
+    /// No event in the run could have violated the property.
     NotExercised,
-    /// The run's settings do not promise it.
+    /// The run's settings do not guarantee the property.
     NotPromised,
 }
 
 impl Status {
-    /// Returns the status as it is printed for people.
+    /// Returns the status as a human-readable label.
     #[must_use]
     pub fn label(self) -> &'static str {
         match self {
@@ -118,7 +123,7 @@ impl Status {
     }
 }
 
-/// An offset of a partition.
+/// An offset in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Place {
     pub partition: TopicPartition,
@@ -131,20 +136,20 @@ impl Place {
     }
 }
 
-/// A row of the table of checks.
+/// The result of one check in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckResult {
-    /// The claim's name.
+    /// The check's name.
     pub name: &'static str,
     pub status: Status,
     /// Whether a violation would fail the run (unless the expectation names it).
     pub decides: bool,
-    /// The event of the first violation.
+    /// The step of the first violation.
     pub step: Option<Step>,
-    /// The record or offset concerned.
+    /// The partition and offset that the finding concerns.
     pub place: Option<Place>,
-    /// The finding, in one line.
+    /// A one-line description of the finding.
     pub detail: String,
-    /// The fault of Apache Kafka itself that the check came upon. It does not fail a run.
+    /// The known Apache Kafka bug that the check encountered, if any. A known bug does not fail the run.
     pub known: Option<KafkaFault>,
 }

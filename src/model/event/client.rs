@@ -32,7 +32,7 @@ facts! {
             )
         /// A producer stopped waiting for a record's acknowledgment. The record may or may not have been written.
         [502] SendUnknown { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
-            Lost "cannot tell whether {key} was written to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
+            Lost "does not know whether {key} was written to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
         /// A record was rejected with an error that the producer does not retry. The record was not written.
         [503] SendFailed { partition: TopicPartition, send: SendId, digest: Digest, code: ErrorCode }
             Refused "fails to send {key} to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))

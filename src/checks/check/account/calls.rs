@@ -1,4 +1,5 @@
-//! What came of the calls that clients make besides sending, polling and committing offsets: transactions, memberships, the admin's requests.
+//! Tracks the outcomes of client calls other than sending, polling and committing offsets. These calls concern transactions, group
+//! membership and admin requests.
 
 use std::collections::BTreeMap;
 
@@ -12,18 +13,18 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug, Default)]
 struct CallerAccount {
     failed: BTreeMap<(String, ErrorCode), u64>,
-    /// The call that has not returned.
+    /// The call that has not returned yet, with its start time.
     open: Option<(&'static str, Instant)>,
     transactions: TransactionCounts,
     began: Option<Instant>,
-    /// The error after which it cannot go on, unless it begins anew.
+    /// The error that prevents the client from continuing until it reinitializes or rejoins its group.
     ended: Option<(ErrorCode, Instant)>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Callers {
     callers: BTreeMap<ProcessId, CallerAccount>,
-    /// The producer that used each id last.
+    /// The producer that most recently used each transactional ID.
     of_id: BTreeMap<TransactionalId, ProcessId>,
 }
 
@@ -44,7 +45,7 @@ impl Callers {
         }
     }
 
-    /// The coordinator has aborted a transaction because of its age.
+    /// Counts the transactions that the coordinator aborted because they timed out.
     pub(super) fn observe_transaction(&mut self, fact: &TransactionFact) {
         if let TransactionFact::TransactionTimedOut { id, .. } = fact
             && let Some(caller) = self.of_id.get(id).and_then(|process| self.callers.get_mut(process))
@@ -54,7 +55,7 @@ impl Callers {
         }
     }
 
-    /// A process died: its calls will not return, and nobody waits for them.
+    /// Discards the pending state of a terminated process, whose calls will never return.
     pub(super) fn end_life(&mut self, process: ProcessId) {
         if let Some(caller) = self.callers.get_mut(&process) {
             (caller.open, caller.began, caller.ended) = (None, None, None);

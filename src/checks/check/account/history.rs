@@ -1,10 +1,12 @@
-//! What applications have sent, by its content: how often, in which order, and through which connections.
+//! Tracks the records that external applications send, identified by their content. The history stores how often, in which order
+//! and over which connections each record was sent.
 //!
-//! A repeated attempt is a new request. Java's client and librdkafka repeat the record with its timestamp; kafkajs, kafka-go and sarama give
-//! it a new one. So after an attempt without success the same content from the same client is that record again.
+//! A retry arrives as a new request. The Java client and librdkafka keep the record's timestamp on a retry, but kafkajs, kafka-go
+//! and sarama assign a new timestamp. After a failed attempt, identical content from the same client therefore counts as a retry of
+//! the same record.
 //!
-//! Invariant: in doubt two records are two. What an application has sent again after a success it sends on purpose, and of such a content
-//! only an equal timestamp makes a repetition.
+//! Invariant: if the evidence is ambiguous, two sends count as two records. An application that resends identical content after a
+//! success does so deliberately, so for that content only an identical timestamp indicates a retry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,28 +20,28 @@ use tribunal_model::time::{Instant, Timestamp};
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendHistory {
     contents: BTreeMap<(TopicId, Digest), SentContent>,
-    /// The number of places in an order so far.
+    /// The number of positions assigned in the send order so far.
     count: u64,
-    /// The attempts without success, which may be repeated.
+    /// The failed attempts, which the producer may retry.
     given_up: BTreeMap<Sender, Vec<Attempt>>,
     pub(super) queued: QueueTimes,
-    /// Each connection of a producer that has another before it, with that one.
+    /// Maps each connection of a producer to an earlier connection of the same producer, if one is known.
     earlier: BTreeMap<ConnectionNumber, ConnectionNumber>,
 }
 
-/// All records of one content in one topic.
+/// All records with identical content in one topic.
 #[derive(Clone, Debug)]
 pub(super) struct SentContent {
     pub(super) record: Arc<SentRecord>,
     arrivals: Vec<Arrival>,
-    /// How often it was sent, if an attempt with a new timestamp may be a repetition.
+    /// The number of sends, assuming that an attempt with a new timestamp can be a retry.
     times: usize,
-    /// The same, if it is not.
+    /// The number of sends, assuming that an attempt with a new timestamp is never a retry.
     times_by_timestamp: usize,
     is_sent_on_purpose: bool,
 }
 
-/// The place of a record among those that were sent: when and through which connection it came for the first time.
+/// A record's position in the send order, and the connection over which the record first arrived.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Arrival {
     partition: TopicPartition,
@@ -47,7 +49,8 @@ struct Arrival {
     connection: ConnectionNumber,
 }
 
-/// What a record has in common with its next attempt. Without a key that may go to another partition.
+/// The properties that a record shares with its retry. The partition is not included, because a record without a key may be retried
+/// on another partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Sender {
     by: ProcessId,
@@ -58,24 +61,24 @@ struct Sender {
 /// An attempt to send a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Attempt {
-    /// When the first attempt began.
+    /// The time at which the first attempt began.
     pub(super) since: Instant,
     pub(super) is_first: bool,
-    /// It was counted as slow.
+    /// Whether the send has already been counted as slow.
     pub(super) is_slow: bool,
-    /// Of an application: the sender with the timestamp, and the index of its arrival.
+    /// For an external application, the sender, the record's timestamp and the index of the record's arrival.
     of: Option<(Sender, Timestamp, usize)>,
 }
 
 impl Attempt {
-    /// The only one that is seen of a send.
+    /// Creates the only visible attempt of a send by a simulated producer.
     pub(super) fn first(at: Instant) -> Self {
         Self { since: at, is_first: true, is_slow: false, of: None }
     }
 }
 
 impl SendHistory {
-    /// An application sends a record, for the first time or again. `leaderless`: see [`QueueTimes::send`].
+    /// Records an application's first attempt or retry of a send. See [`QueueTimes::send`] for the meaning of `leaderless`.
     pub(super) fn begin(
         &mut self,
         (by, at): (ProcessId, Instant),
@@ -103,8 +106,8 @@ impl SendHistory {
             self.count += 1;
             connection
         };
-        // Several producers may have one `client.id`. That this one sends a record of the other connection again shows that both
-        // are its own.
+        // Several producers may share a `client.id`. When a record from one connection is retried on another, both connections must
+        // belong to the same producer.
         let (first, connection) = (self.first_of(first), self.first_of(connection));
         if first != connection {
             self.earlier.insert(first.max(connection), first.min(connection));
@@ -121,7 +124,7 @@ impl SendHistory {
         }
     }
 
-    /// An attempt was refused, or will never have an answer.
+    /// Records that an attempt was rejected or will never receive a response.
     pub(super) fn give_up(&mut self, attempt: Attempt) {
         if let Some((sender, ..)) = attempt.of {
             self.given_up.entry(sender).or_default().push(attempt);
@@ -132,7 +135,7 @@ impl SendHistory {
         self.contents.get(&(topic, digest))
     }
 
-    /// The first connection of a producer.
+    /// Returns the first connection of the producer that owns `connection`.
     fn first_of(&self, mut connection: ConnectionNumber) -> ConnectionNumber {
         while let Some(earlier) = self.earlier.get(&connection) {
             connection = *earlier;
@@ -140,7 +143,8 @@ impl SendHistory {
         connection
     }
 
-    /// How many records are stored behind a later one of the same producer. `stored`: the contents in the order of the partition.
+    /// Returns the number of records that are stored after a record that the same producer sent later. `stored` yields the digests
+    /// of the partition's records in offset order.
     pub(super) fn disorder(&self, partition: TopicPartition, stored: impl Iterator<Item = Digest>) -> u64 {
         let mut latest: BTreeMap<ConnectionNumber, u64> = BTreeMap::new();
         let mut waiting: BTreeMap<Digest, Vec<(u64, ConnectionNumber)>> = BTreeMap::new();
@@ -152,7 +156,7 @@ impl SendHistory {
                 here.map(|arrival| (arrival.number, self.first_of(arrival.connection))).collect()
             };
             let waiting = waiting.entry(digest).or_insert_with(arrivals);
-            // Equal records cannot be told apart, so this one is the first that can follow.
+            // Identical records are indistinguishable, so match this record with the earliest arrival that preserves the order.
             let follows = |(number, producer): &(u64, ConnectionNumber)| latest.get(producer).is_none_or(|latest| latest < number);
             if let Some(index) = waiting.iter().position(follows) {
                 let (number, producer) = waiting.remove(index);
@@ -171,22 +175,23 @@ impl SentContent {
         Self { record: Arc::clone(record), arrivals: Vec::new(), times: 0, times_by_timestamp: 0, is_sent_on_purpose: false }
     }
 
-    /// How often the application sent it, not counting what its producer sent again.
+    /// Returns how many times the application sent this content, excluding the producer's retries.
     pub(super) fn times(&self) -> usize {
         if self.is_sent_on_purpose { self.times_by_timestamp } else { self.times }
     }
 
-    /// Its key, if it has one. librdkafka sends an empty key where there is none, and its partitioner takes both for the same.
+    /// Returns the record's key, if any. An empty key counts as no key, because librdkafka sends an empty key for a keyless record
+    /// and its partitioner treats both alike.
     pub(super) fn key(&self) -> Option<&[u8]> {
         self.record.key.as_deref().filter(|key| !key.is_empty())
     }
 
-    /// What tells it from others: its key, or its value if it has none.
+    /// Returns the bytes that identify the record, which are its key or, if it has no key, its value.
     pub(super) fn name(&self) -> &[u8] {
         self.key().or(self.record.value.as_deref()).unwrap_or_default()
     }
 
-    /// The number of the first that was sent.
+    /// Returns the position in the send order of the first record with this content.
     pub(super) fn number(&self) -> u64 {
         self.arrivals.first().map(|arrival| arrival.number).unwrap_or_default()
     }
@@ -208,7 +213,7 @@ mod tests {
         Arc::new(SentRecord { key: None, value: None, timestamp: Timestamp(at), digest: Digest(content) })
     }
 
-    /// Each send is a content, its timestamp, a connection, and whether it is acknowledged.
+    /// Builds a history from tuples of content, timestamp, connection and whether the send was acknowledged.
     fn sent(sends: &[(u64, i64, u32, bool)]) -> SendHistory {
         let mut history = SendHistory::default();
         for (second, (content, at, connection, is_acknowledged)) in (0..).zip(sends) {
@@ -232,7 +237,7 @@ mod tests {
 
     #[test]
     fn a_record_that_was_sent_again_behind_a_later_one_is_out_of_order() {
-        // The first was refused, and its second attempt reaches another broker.
+        // The first record is rejected, and its retry reaches another broker.
         let sends = sent(&[(1, 10, 1, false), (2, 20, 1, true), (1, 10, 2, true)]);
         assert_eq!(disorder(&sends, &[1, 2]), 0);
         assert_eq!(disorder(&sends, &[2, 1]), 1);
@@ -261,10 +266,11 @@ mod tests {
 
     #[test]
     fn what_an_application_sends_on_purpose_again_is_there_as_often() {
-        // Within a millisecond, and as ticks of which one has no answer: nobody knows whether the next one repeats it.
+        // The first case sends twice within a millisecond. The second case sends periodically and one send fails, so the next send
+        // may or may not be a retry.
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 10, 1, true)]), 1), Some(2));
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 20, 1, false), (1, 30, 1, true), (1, 40, 1, true)]), 1), Some(4));
-        // An equal timestamp shows it.
+        // An identical timestamp identifies the retry.
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 20, 1, false), (1, 20, 1, true), (1, 40, 1, true)]), 1), Some(3));
     }
 }

@@ -1,8 +1,6 @@
-//! Records that were stored after their producer had given up the attempt: what it had written to a connection before it closed that
-//! connection is sent again by its system, and Kafka carries it out. An idempotent producer's attempts are recognised; others are
-//! stored again.
-//!
-//! Called by: [`super::AccountFold`].
+//! Tracks records that were stored after their producer had abandoned the attempt. The operating system retransmits data that a
+//! producer wrote before closing a connection, and Kafka still processes those requests. Brokers deduplicate such attempts for an
+//! idempotent producer, but store them again for any other producer.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +8,19 @@ use tribunal_model::event::{ConnectionNumber, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
 
-/// The records of one producer.
+/// The late records of one producer.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LateRecords {
     pub records: u64,
-    /// The longest time between the end of the connection and the write.
+    /// The longest time between the closing of a connection and a late write.
     pub longest: Duration,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct LateWrites {
-    /// When clients closed their connections.
+    /// The times at which clients closed their connections.
     closed: BTreeMap<ConnectionNumber, Instant>,
-    /// The last request that arrived on one of these: its arrival, its client, and how late it was.
+    /// The step, client and delay of the most recent request that arrived on a closed connection.
     arrived: Option<(Step, ProcessId, Duration)>,
     producers: BTreeMap<ProcessId, LateRecords>,
 }
@@ -33,7 +31,7 @@ impl LateWrites {
             NetworkFact::ConnectionClosed { connection, .. } if matches!(event.process, ProcessId::Client(_)) => {
                 self.closed.insert(*connection, event.at);
             }
-            // Only clients are asked about, and most messages are between brokers.
+            // Only client messages matter here, and most messages travel between brokers.
             NetworkFact::MessageDelivered { connection, from: from @ ProcessId::Client(_), .. } => {
                 if let Some(closed) = self.closed.get(connection) {
                     self.arrived = Some((event.step, *from, event.at.since(*closed)));
@@ -43,7 +41,7 @@ impl LateWrites {
         }
     }
 
-    /// A leader appended so many records.
+    /// Counts the records that a leader appended, if their request arrived on a closed connection.
     pub(super) fn append(&mut self, event: &Event, records: usize) {
         let Some((_, producer, late)) = self.arrived.filter(|(arrival, ..)| *arrival == event.trail.cause) else { return };
         let known = self.producers.entry(producer).or_default();

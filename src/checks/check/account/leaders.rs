@@ -1,4 +1,4 @@
-//! How long partitions had no live leader, whatever the controller believed.
+//! Tracks how long partitions had no live leader, regardless of the controller's metadata.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ struct Leadership {
 pub(super) struct Leaders(BTreeMap<TopicPartition, Leadership>);
 
 impl Leaders {
-    /// After a replica changed its role.
+    /// Updates a partition's leadership after a replica changes its role.
     pub(super) fn observe_replica(&mut self, at: Instant, fact: &ReplicaFact, ledger: &Ledger) {
         if let ReplicaFact::BecameLeader { partition, .. }
         | ReplicaFact::BecameFollower { partition, .. }
@@ -31,7 +31,7 @@ impl Leaders {
         }
     }
 
-    /// After a decision of the controller.
+    /// Updates leadership after a controller decision.
     pub(super) fn observe_controller(&mut self, at: Instant, fact: &ControllerFact, ledger: &Ledger) {
         match fact {
             ControllerFact::PartitionChanged { partition, .. } => self.look_at(at, ledger.partition(*partition)),
@@ -40,15 +40,15 @@ impl Leaders {
         }
     }
 
-    /// After a server died.
+    /// Reevaluates the leadership of every partition, for example after a server terminates.
     pub(super) fn look_at_all(&mut self, at: Instant, ledger: &Ledger) {
         ledger.data_partitions().for_each(|partition| self.look_at(at, Some(partition)));
     }
 
     fn look_at(&mut self, at: Instant, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.is_data()) else { return };
-        // A broker that acts as leader counts, not the one that the controller chose: until it takes the role, clients can neither
-        // write nor read.
+        // Only a broker that is acting as leader counts. Clients can neither write nor read until the elected broker has taken on
+        // that role.
         let has_leader = ledger.newest_leader.is_some() || ledger.is_deleted;
         let leadership = self.0.entry(ledger.partition).or_default();
         match leadership.missing_since {
@@ -61,7 +61,7 @@ impl Leaders {
         }
     }
 
-    /// The longest time in which a partition had no leader.
+    /// Returns the longest period during which a partition had no leader.
     pub(super) fn longest(&self, partition: TopicPartition, now: Instant) -> Span {
         let Some(leadership) = self.0.get(&partition) else { return Span::default() };
         let mut longest = leadership.longest;
@@ -71,7 +71,7 @@ impl Leaders {
         longest
     }
 
-    /// The account of each topic with a partition that had no leader for some time.
+    /// Returns a summary for each topic in which a partition was leaderless for some time.
     pub(super) fn report(&self, now: Instant, names: &Names) -> Vec<TopicAccount> {
         let mut topics: BTreeMap<TopicId, TopicAccount> = BTreeMap::new();
         for partition in self.0.keys() {
@@ -85,7 +85,7 @@ impl Leaders {
         }
         let named = topics.into_iter().map(|(id, account)| TopicAccount { topic: names.topic(id).into_owned(), ..account });
         let mut accounts: Vec<TopicAccount> = named.filter(|account| account.without_leader.length.0 > 0).collect();
-        // What an application reads and writes comes first.
+        // List application topics before internal topics.
         accounts.sort_by_key(|account| is_internal(&account.topic));
         accounts
     }

@@ -1,9 +1,10 @@
-//! The acknowledged records that are lost, and the cause.
+//! Tracks which acknowledged records were lost and why.
 //!
-//! A record is lost when the partition's newest leader does not have it, although its log reaches back that far; without a leader
-//! at the end of the run, when no replica has it. It is found again if an earlier leader has it.
+//! A record is lost if the partition's newest leader does not have the record, even though the leader's log starts early enough. If
+//! the partition has no leader at the end of the run, a record is lost if no replica has it. A lost record is recovered if a
+//! previous leader that has the record takes over again.
 //!
-//! Invariant: the records of a partition are in the order of their offsets.
+//! Invariant: the records of each partition are sorted by offset.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,19 +16,20 @@ use tribunal_model::event::{Acks, ControllerFact, CrashKind, Event, Fact, LogFac
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, TopicId, TopicPartition};
 use tribunal_model::time::Instant;
 
-/// Why a log lacks records.
+/// The reason why records are missing from a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum How {
     DiskReplaced,
     Unsynced,
     Corrupted,
     ReadBackShorter,
-    /// It was truncated to the high watermark that the replica knew, as before KIP-101.
+    /// The replica truncated its log to its own high watermark, as Kafka did before KIP-101.
     CutToHighWatermark,
     CutByLeader,
     /// The record was acknowledged before any follower had it.
     AcksLeader,
-    /// The leader never stored it: it took it for a repetition of another record, whose offset it answered with.
+    /// The leader never stored the record, because it mistook the record for a duplicate and responded with another record's
+    /// offset.
     TakenForAnother,
     UncleanElection,
     ElectedWithout,
@@ -42,24 +44,24 @@ pub(super) struct Cause {
 }
 
 impl Cause {
-    /// As text.
+    /// Describes the cause as a clause.
     pub(super) fn describe(self, names: &Names) -> String {
         let (by, at) = (names.process(self.by), self.at);
         match self.how {
             How::DiskReplaced => format!("{by} restarted with an empty disk at {at}"),
-            How::Unsynced => format!("{by} lost power and unsynced data ({at})"),
-            How::Corrupted => format!("the disk of {by} returned other bytes than were written ({at})"),
-            How::ReadBackShorter => format!("{by} recovered less than it had written ({at})"),
-            How::CutToHighWatermark => format!("{by} had truncated its log to its high watermark at {at} (truncation)"),
-            How::CutByLeader => format!("{by} had truncated its log to match an earlier leader's at {at}"),
-            How::AcksLeader => format!("acks=1 does not wait for followers, and {by} took over without them at {at}"),
+            How::Unsynced => format!("{by} lost unsynced data in a power failure ({at})"),
+            How::Corrupted => format!("{by} read corrupted data from its disk ({at})"),
+            How::ReadBackShorter => format!("{by} recovered less data than it had written ({at})"),
+            How::CutToHighWatermark => format!("{by} truncated its log to its high watermark at {at} (truncation)"),
+            How::CutByLeader => format!("{by} truncated its log at {at} to match an earlier leader"),
+            How::AcksLeader => format!("acks=1 does not wait for followers, and {by} became leader at {at} without the data"),
             How::TakenForAnother => {
                 format!(
-                    "{by} took them for repetitions of other records at {at}, since their producer had used those sequence numbers"
+                    "{by} discarded the data as a duplicate at {at}, because the producer had already used those sequence numbers"
                 )
             }
             How::UncleanElection => format!("{by} was elected at {at} although it was not in the ISR"),
-            How::ElectedWithout => format!("{by} took over without them at {at}"),
+            How::ElectedWithout => format!("{by} became leader at {at} without the data"),
         }
     }
 }
@@ -82,11 +84,11 @@ struct AcknowledgedRecord {
     lost: Option<Cause>,
 }
 
-/// A log became shorter: the offsets from `to` on were removed.
+/// A removal of the offsets from `to` onward from a log.
 #[derive(Clone, Debug)]
 struct Shrink {
     to: Offset,
-    /// The records removed; `None` where they are unknown.
+    /// The digests of the removed records. An entry is `None` if the record is unknown.
     gone: Vec<Option<Digest>>,
     cause: Cause,
 }
@@ -99,7 +101,7 @@ struct Records {
     unclean_in: Option<LeaderEpoch>,
 }
 
-/// A log before an event.
+/// The state of a log before an event.
 #[derive(Clone, Copy, Debug)]
 struct Before {
     partition: TopicPartition,
@@ -108,17 +110,17 @@ struct Before {
     committed_end: Offset,
 }
 
-/// All acknowledged records.
+/// Tracks all acknowledged records and whether they were lost.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Losses {
     partitions: BTreeMap<TopicPartition, Records>,
     before: Vec<Before>,
-    /// Servers that died with their disks and have not restarted.
+    /// The servers that crashed, lost their disks and have not restarted yet.
     without_disk: BTreeSet<ProcessId>,
 }
 
 impl Losses {
-    /// Before an event that may change logs of this process.
+    /// Saves the state of a process's logs before an event that may change them.
     pub(super) fn prepare<'a>(&mut self, process: ProcessId, ledgers: impl IntoIterator<Item = &'a PartitionLedger>) {
         let held = ledgers.into_iter().filter(|ledger| ledger.is_data());
         self.before = held
@@ -130,12 +132,12 @@ impl Losses {
             .collect();
     }
 
-    /// After an event that changed no log.
+    /// Clears the saved log state before an event that changes no log.
     pub(super) fn prepare_nothing(&mut self) {
         self.before.clear();
     }
 
-    /// After an event that did: notes which logs became shorter, and why.
+    /// Records which logs became shorter during an event, and why.
     pub(super) fn note_shrinks(&mut self, event: &Event, ledger: &Ledger) {
         for before in &self.before {
             let Some(partition) = ledger.partition(before.partition) else { continue };
@@ -147,7 +149,7 @@ impl Losses {
                 Fact::World(_) => How::DiskReplaced,
                 Fact::Log(LogFact::LogTruncated { why: TruncationReason::HighWatermark, .. }) => How::CutToHighWatermark,
                 Fact::Log(LogFact::LogTruncated { .. }) => How::CutByLeader,
-                // The log came back shorter from its disk. What the disk did since the last recovery tells why.
+                // The log was shorter after recovery. The disk faults since the previous recovery determine the cause.
                 _ => match before.disk {
                     DiskState::LostUnsynced => How::Unsynced,
                     DiskState::Corrupted => How::Corrupted,
@@ -156,7 +158,7 @@ impl Losses {
             };
             let cause = Cause { at: event.at, by: event.process, how };
             let shrinks = self.partitions.entry(before.partition).or_default().shrinks.entry(event.process).or_default();
-            // Older removals that went as far back do not matter: their records were removed again, or written again.
+            // Drop earlier removals at or above the new log end, because their records have since been rewritten or removed again.
             shrinks.retain(|earlier| earlier.to < copy.end());
             let entry = |offset| copy.entry_cut_off(offset).or_else(|| partition.entry_before_loss(copy, offset));
             let gone = (copy.end().0..before.end.0).map(|offset| entry(Offset(offset)).map(|entry| entry.digest)).collect();
@@ -164,7 +166,7 @@ impl Losses {
         }
     }
 
-    /// A record was acknowledged: the present leader should have it.
+    /// Records an acknowledgment and checks that the current leader has the record.
     pub(super) fn acknowledge(
         &mut self,
         (producer, by, at): (ProcessId, Option<BrokerId>, Instant),
@@ -176,14 +178,14 @@ impl Losses {
         let Some(ledger) = ledger.filter(|ledger| !ledger.is_deleted) else { return };
         let records = self.partitions.entry(ledger.partition).or_default();
         let index = records.all.partition_point(|earlier| earlier.offset <= offset);
-        // An idempotent producer that repeats a request gets the offset of its first attempt.
+        // An idempotent producer that retries a request receives the offset of its first attempt.
         let before = index.checked_sub(1).and_then(|before| records.all.get(before));
         if before.is_some_and(|before| before.offset == offset && before.digest == digest) {
             return;
         }
         let mut record = AcknowledgedRecord { offset, digest, producer, acks, lost: None };
         let leader = ledger.newest_leader.and_then(|(leader, _)| ledger.copy(leader));
-        // The answer may arrive when another broker leads already. With acks=1 its log need not have the record.
+        // The response may arrive after another broker has become leader. With acks=1, the new leader's log may lack the record.
         if let Some(leader) = leader.filter(|leader| !ledger.holds(leader, offset, digest)) {
             let is_other = by.is_some_and(|by| leader.process == ProcessId::Broker(by)) && ledger.entry(leader, offset).is_some();
             record.lost = Some(match is_other {
@@ -195,15 +197,18 @@ impl Losses {
         records.all.insert(index, record);
     }
 
-    /// There is a new leader: records that its log lacks are lost, others are found again.
+    /// Reevaluates a partition's records when a new leader takes over. Records that the leader lacks are marked as lost, and the
+    /// rest are marked as present.
     pub(super) fn judge(&mut self, event: &Event, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.newest_leader.is_some_and(|(leader, _)| leader == event.process)) else {
             return;
         };
         let (Some(copy), Some(records)) = (ledger.copy(event.process), self.partitions.get_mut(&ledger.partition)) else { return };
-        // From before the election: by now the ledger has truncated the committed log to that of the new leader.
+        // Use the value from before the election, because the ledger has already truncated the committed log to match the new
+        // leader.
         let committed_end = self.before.first().map_or(Offset::ZERO, |before| before.committed_end);
-        // Below, this log is the committed one, as that of the leader before was: nothing is newly lost there, or found again.
+        // Below this offset, both the new and the previous leader match the committed log, so no record is newly lost or recovered
+        // there.
         let first = records.all.partition_point(|record| record.offset < copy.agreed());
         for index in first..records.all.len() {
             let Some(record) = records.all.get(index).copied() else { break };
@@ -219,7 +224,7 @@ impl Losses {
         records.lost = records.all.iter().filter(|record| record.lost.is_some()).count();
     }
 
-    /// Applies elections and topics.
+    /// Applies unclean leader elections and topic deletions.
     pub(super) fn observe_controller(&mut self, fact: &ControllerFact) {
         match fact {
             ControllerFact::LeaderElected { partition, epoch, clean: false, .. } => {
@@ -234,7 +239,7 @@ impl Losses {
         self.partitions.retain(|partition, _| partition.topic != topic);
     }
 
-    /// Applies disks that are lost with their servers.
+    /// Tracks the servers that lose their disks in a crash.
     pub(super) fn observe_world(&mut self, event: &Event, fact: &WorldFact) {
         match fact {
             WorldFact::ProcessCrashed { kind: CrashKind::DiskReplaced, .. } => {
@@ -247,7 +252,8 @@ impl Losses {
         }
     }
 
-    /// The number of acknowledged records between two offsets (the second excluded) for which `counts` holds.
+    /// Returns the number of acknowledged records from `from` (inclusive) to `to` (exclusive) that are not lost and satisfy
+    /// `counts`.
     pub(super) fn count(&self, partition: TopicPartition, from: Offset, to: Offset, counts: impl Fn(Offset) -> bool) -> u64 {
         let Some(records) = self.partitions.get(&partition) else { return 0 };
         let first = records.all.partition_point(|record| record.offset < from);
@@ -256,13 +262,13 @@ impl Losses {
         in_range.filter(is_acknowledged).filter(|record| counts(record.offset)).count() as u64
     }
 
-    /// How many records were acknowledged, without those of deleted topics. With acks=0 none is.
+    /// Returns the number of acknowledged records, excluding records in deleted topics and records sent with `acks=0`.
     pub(in crate::check) fn acknowledged(&self) -> u64 {
         let records = self.partitions.values().flat_map(|records| &records.all);
         records.filter(|record| record.acks != Acks::None).count() as u64
     }
 
-    /// The acknowledged records that are lost now, by partition, with the causes.
+    /// Returns the acknowledged records that are currently lost, by partition, with the causes.
     pub(in crate::check) fn by_partition(&self, ledger: &Ledger, names: &Names) -> BTreeMap<String, Missing> {
         let mut partitions = BTreeMap::<TopicPartition, Occasions>::new();
         for lost in self.report(ledger).iter().filter(|lost| lost.acks != Acks::None) {
@@ -271,7 +277,7 @@ impl Losses {
         partitions.iter().map(|(partition, lost)| (names.partition(*partition), lost.describe(names))).collect()
     }
 
-    /// All records that are lost now.
+    /// Returns all records that are currently lost.
     pub(super) fn report(&self, ledger: &Ledger) -> Vec<Lost> {
         let mut lost = Vec::new();
         for (partition, records) in &self.partitions {
@@ -292,7 +298,7 @@ impl Losses {
         lost
     }
 
-    /// Without a leader: the removal of the last copy, if no replica has the record.
+    /// Returns the cause of the record's last removal, if the partition has no leader and no replica has the record.
     fn gone_for_good(&self, ledger: &PartitionLedger, records: &Records, record: &AcknowledgedRecord) -> Option<Cause> {
         let has = |copy: &&LogCopy| ledger.holds(copy, record.offset, record.digest);
         if ledger.newest_leader.is_some()
@@ -300,7 +306,7 @@ impl Losses {
         {
             return None;
         }
-        // The ledger empties a replaced disk when its server restarts. The record is lost already when the server dies.
+        // The ledger clears a replaced disk only when the server restarts, but the record is lost as soon as the server crashes.
         if let Some(copy) = ledger.copies().iter().find(has) {
             return Some(Cause { at: Instant::ZERO, by: copy.process, how: How::DiskReplaced });
         }
@@ -309,7 +315,7 @@ impl Losses {
     }
 }
 
-/// When records were lost for one cause: the first time on each server.
+/// A count of lost records, together with the first loss on each server.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Occasions {
     records: u64,
@@ -317,7 +323,7 @@ pub(super) struct Occasions {
 }
 
 impl Occasions {
-    /// The most servers that are named.
+    /// The maximum number of servers to name in a description.
     const NAMED_MAX: usize = 4;
 
     pub(super) fn add(&mut self, cause: Cause) {
@@ -331,25 +337,26 @@ impl Occasions {
         causes.sort_unstable();
         let mut why = causes.first().map(|first| first.describe(names)).unwrap_or_default();
         for cause in causes.iter().take(Self::NAMED_MAX).skip(1) {
-            why.push_str(&format!("; likewise {} at {}", names.process(cause.by), cause.at));
+            why.push_str(&format!("; the same happened on {} at {}", names.process(cause.by), cause.at));
         }
         if causes.len() > Self::NAMED_MAX {
-            why.push_str(&format!("; and {} more", causes.len() - Self::NAMED_MAX));
+            why.push_str(&format!("; and on {} more", causes.len() - Self::NAMED_MAX));
         }
         Missing { records: self.records, why }
     }
 }
 
 impl Records {
-    /// Why this leader does not have a record: its log lost it, or never had it.
+    /// Determines why a leader lacks a record. Either the leader's log lost the record, or the leader never had it.
     fn cause(&self, at: Instant, leader: &LogCopy, record: &AcknowledgedRecord, committed_end: Offset) -> Cause {
-        // First: a leader that had lost the record itself would have it otherwise, however it was elected.
+        // Check the leader's own losses first. Without such a loss, the leader would have the record regardless of how it was
+        // elected.
         let own = self.shrinks.get(&leader.process).into_iter().flatten();
         if let Some(shrink) = own.rev().find(|shrink| shrink.took(record)) {
             return shrink.cause;
         }
         let is_unclean = self.unclean_in.is_some() && leader.leads == self.unclean_in;
-        // A committed record was on the whole ISR. Its loss has another cause than acks=1.
+        // A committed record was stored on every ISR member, so acks=1 cannot be the cause of its loss.
         let how = if record.acks == Acks::Leader && record.offset >= committed_end {
             How::AcksLeader
         } else if is_unclean {
@@ -362,7 +369,7 @@ impl Records {
 }
 
 impl Shrink {
-    /// Whether this removal took the record: another one may have been at its offset.
+    /// Returns whether this removal deleted the given record rather than a different record at the same offset.
     fn took(&self, record: &AcknowledgedRecord) -> bool {
         let index = record.offset.0.checked_sub(self.to.0).and_then(|index| usize::try_from(index).ok());
         let gone = index.and_then(|index| self.gone.get(index));

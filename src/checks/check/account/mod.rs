@@ -1,15 +1,14 @@
-//! What the clients of a run experienced: lost records, refused sends, unread records, and time without writes, reads or a leader.
-//! The checks say which promises held; this has the effects, promised or not.
+//! The client summary, which reports lost records, rejected sends, unread records, and periods without writes, reads or a leader.
+//! The checks report which guarantees held, whereas the summary reports the impact on clients whether or not a guarantee applied.
 //!
-//! It is a fold over events that shares the checks' [`Ledger`], so it works on live runs and on saved traces. It is kept only where
-//! it is shown ([`super::Checks::keep_account`]): `explore` does not pay for it.
+//! The summary is computed by folding over events and shares the checks' [`Ledger`], so it works on both live runs and saved
+//! traces. Only commands that display the summary enable it ([`super::Checks::keep_account`]), so it does not slow down `explore`.
 //!
-//! Invariant: an event costs work for its own records. Whole partitions are examined only when a server dies or a leader takes
-//! over, and then from the first offset at which that leader's log differs.
+//! Invariant: the cost of an event depends only on the records in that event. A whole partition is examined only when a server
+//! terminates or a leader takes over, and only from the first offset at which the leader's log diverges.
 //!
-//! Called by: `Checks`; printed by `run` and `check`.
-//!
-//! Not modelled: records that were read, and neither processed nor committed (`processed-at-least-once` judges those).
+//! The summary does not cover records that were read but neither processed nor committed. The `processed-at-least-once` check
+//! covers those records.
 
 pub mod applications;
 mod calls;
@@ -41,7 +40,7 @@ use tribunal_model::ids::ProcessId;
 use tribunal_model::time::{Duration, Instant};
 use writes::Writers;
 
-/// Records younger than this when a run ends may still be on their way and do not count as missing.
+/// The grace period at the end of a run. Records that are younger than this may still be in flight and do not count as missing.
 const ON_ITS_WAY: Duration = Duration(5_000_000);
 
 /// A span of simulated time.
@@ -51,131 +50,131 @@ pub struct Span {
     pub length: Duration,
 }
 
-/// Records with the same cause of loss.
+/// A number of records that were lost for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Missing {
     pub records: u64,
-    /// The setting or the fault that caused it, as text.
+    /// A description of the setting or fault that caused the loss.
     pub why: String,
 }
 
-/// What a producer experienced.
+/// The client summary for one producer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerAccount {
-    /// Its name in the scenario.
+    /// The producer's name in the scenario.
     pub client: String,
-    /// Records that were acknowledged to it and are lost. Deleted records do not count.
+    /// The producer's acknowledged records that were lost. Deliberately deleted records do not count.
     pub lost: Vec<Missing>,
-    /// Sends that failed, by error.
+    /// The number of failed sends, by error.
     pub failed: BTreeMap<ErrorCode, u64>,
-    /// Sends without an answer, by the last error.
+    /// The number of sends with an unknown outcome, by last error.
     pub unknown: BTreeMap<ErrorCode, u64>,
-    /// Records sent with acks=0 that no leader ever wrote to its log.
+    /// The number of records sent with `acks=0` that no leader ever wrote to its log.
     pub never_stored: u64,
-    /// Records sent with acks=0 that a leader wrote to its log, and that are lost.
+    /// The number of records sent with `acks=0` that a leader wrote to its log but that were later lost.
     pub stored_and_lost: u64,
-    /// Records that an attempt stored after the producer had given it up and closed its connection.
+    /// The number of records that were stored after the producer had abandoned the attempt and closed its connection.
     pub stored_late: u64,
-    /// The longest time between that and the write.
+    /// The longest time between the closing of a connection and such a late write.
     pub latest: Duration,
-    /// The longest time in which it had something to send and nothing was acknowledged.
+    /// The longest period during which the producer had records to send but received no acknowledgment.
     pub without_writes: Span,
-    /// The longest such time of a single partition.
+    /// The longest period without an acknowledgment for any single partition.
     pub partition_without_writes: Span,
-    /// That partition, as `orders-0`; empty when there was no such time.
+    /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is empty if no partition had such a
+    /// period.
     pub longest_partition: String,
-    /// The time from its first record until a partition was known to send it to.
+    /// The time from the producer's first record until the producer knew a partition to send the record to.
     pub without_sends: Span,
-    /// How many records it sent.
+    /// The number of records that the producer sent.
     pub sends: u64,
-    /// How many of them took a second or longer until their answer.
+    /// The number of sends that waited a second or longer for a response.
     pub slow_sends: u64,
-    /// The one that took longest.
+    /// The duration of the slowest send.
     pub longest_send: Span,
-    /// Where sends failed or stayed without an answer: the partition, the broker that led it, and how many.
+    /// The partition, its leader and the number of sends, for each destination where sends failed or had an unknown outcome.
     pub failed_at: Vec<(String, String, u64)>,
 }
 
-/// What a consumer group experienced, or a consumer without one.
+/// The client summary for a consumer group or a standalone consumer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReaderAccount {
-    /// The group's id, or the consumer's name in the scenario.
+    /// The group ID, or the consumer's name in the scenario.
     pub name: String,
     pub is_group: bool,
-    /// Acknowledged records that it skipped.
+    /// The acknowledged records that the group or consumer skipped.
     pub passed_over: Vec<Missing>,
-    /// Acknowledged records that it could have read for 5 s or more when the run ended.
+    /// The number of acknowledged records that were still unread at the end of the run, after being readable for at least 5 s.
     pub unread: u64,
-    /// Records that it read before, and that no application asked for again.
+    /// The number of records that were read again although the application did not seek back to them.
     pub read_again: u64,
-    /// Records that it read and that were lost afterwards.
+    /// The number of records that were read and later lost.
     pub read_and_lost: u64,
-    /// Records that it committed and never processed.
+    /// The number of records whose offsets were committed although the records were never processed.
     pub never_processed: u64,
-    /// Commits that failed, by error.
+    /// The number of failed commits, by error.
     pub failed_commits: BTreeMap<ErrorCode, u64>,
-    /// The longest time in which a partition had records for it and it read none of them.
+    /// The longest period during which a partition had unread records but none were read.
     pub without_reads: Span,
-    /// That partition, as `orders-0`; empty when there was no such time.
+    /// The partition that `without_reads` refers to, such as `orders-0`. The name is empty if no partition had such a period.
     pub longest_partition: String,
 }
 
-/// What the partitions of a topic experienced.
+/// The availability summary for a topic's partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TopicAccount {
-    /// The topic's name.
     pub topic: String,
-    /// The number of its partitions that had no leader for a second or longer.
+    /// The number of partitions that had no leader for a second or longer.
     pub leaderless: u64,
-    /// The longest time in which one of its partitions had no live leader.
+    /// The longest period during which one of the topic's partitions had no live leader.
     pub without_leader: Span,
-    /// That partition, as `orders-0`.
+    /// The partition that `without_leader` refers to, such as `orders-0`.
     pub partition: String,
 }
 
-/// How the transactions of a producer ended.
+/// The number of a producer's transactions with each outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TransactionCounts {
     pub committed: u64,
     pub aborted: u64,
-    /// Aborted by their coordinator after `transaction.timeout.ms`.
+    /// The number of transactions that the coordinator aborted after `transaction.timeout.ms`.
     pub timed_out: u64,
-    /// Commits that failed.
+    /// The number of failed commits.
     pub refused: u64,
-    /// Open for 5 s or more when the run ended.
+    /// The number of transactions that had been open for at least 5 s when the run ended.
     pub open: u64,
 }
 
-/// What came of a client's other calls: about transactions and memberships, and an admin's.
+/// The client summary for a client's transaction, group membership and admin calls.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CallAccount {
-    /// Its name in the scenario.
+    /// The client's name in the scenario.
     pub client: String,
-    /// Calls that failed, by name and error.
+    /// The number of failed calls, by call name and error.
     pub failed: BTreeMap<(String, ErrorCode), u64>,
-    /// The call that had not returned for 5 s or more when the run ended, and its time.
+    /// The name and start time of a call that had been pending for at least 5 s when the run ended.
     pub unanswered: Option<(String, Instant)>,
     pub transactions: TransactionCounts,
-    /// The error after which it could not go on until the run ended, and its time.
+    /// The error that stopped the client for the rest of the run, and the time of that error.
     pub ended: Option<(ErrorCode, Instant)>,
 }
 
-/// What the clients of a run experienced.
+/// The client summary for a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Account {
-    /// The producers, in the order of the scenario.
+    /// The producers, in scenario order.
     pub producers: Vec<ProducerAccount>,
-    /// The groups, and the consumers without one.
+    /// The consumer groups and standalone consumers.
     pub readers: Vec<ReaderAccount>,
     pub topics: Vec<TopicAccount>,
-    /// The clients that made other calls.
+    /// The clients that made transaction, group membership or admin calls.
     pub calls: Vec<CallAccount>,
-    /// The time without a live leader of the metadata quorum, in all.
+    /// The total time during which the metadata quorum had no live leader.
     pub without_quorum: Duration,
 }
 
 impl Account {
-    /// The number of acknowledged records that are lost.
+    /// Returns the number of acknowledged records that were lost.
     #[must_use]
     pub fn lost_records(&self) -> u64 {
         let lost = self.producers.iter().flat_map(|producer| &producer.lost);
@@ -183,7 +182,7 @@ impl Account {
     }
 }
 
-/// The account while a run goes on.
+/// The state from which the client summary is built during a run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AccountFold {
     pub(super) sends: Sends,
@@ -197,17 +196,17 @@ pub(super) struct AccountFold {
 }
 
 impl AccountFold {
-    /// `begins`: what the clients want, and since when.
+    /// Creates the initial state. `begins` specifies when each client starts and which topics it reads.
     pub(super) fn new(begins: &BTreeMap<ProcessId, Begin>) -> Self {
         Self { writers: Writers::new(begins), readers: ReadAccount::new(begins), ..Self::default() }
     }
 
-    /// The account of applications that are connected over sockets. Each attempt to send is an event there.
+    /// Creates the initial state for external applications, which produce a separate event for every send attempt.
     pub(super) fn of_applications() -> Self {
         Self { sends: Sends::of_applications(), ..Self::default() }
     }
 
-    /// Before the ledger applies an event: what a log is about to lose is visible only now.
+    /// Saves the log state that an event may destroy. Must be called before the ledger applies the event.
     pub(super) fn prepare(&mut self, event: &Event, ledger: &Ledger) {
         match &event.fact {
             Fact::Log(LogFact::LogTruncated { partition, .. } | LogFact::LogCreated { partition })
@@ -222,14 +221,15 @@ impl AccountFold {
         }
     }
 
-    /// Takes up a message that is sent or delivered, which changes no log, instead of `prepare` and `observe`.
+    /// Processes a message being sent or delivered. Such an event changes no log, so this method replaces both `prepare` and
+    /// `observe`.
     #[inline]
     pub(super) fn observe_message(&mut self, event: &Event, fact: &tribunal_model::event::NetworkFact) {
         self.now = event.at;
         self.late.observe(event, fact);
     }
 
-    /// After the ledger applied it. `sender`: see [`Sends`].
+    /// Processes an event after the ledger has applied it. See [`Sends`] for the meaning of `sender`.
     pub(super) fn observe(&mut self, event: &Event, ledger: &Ledger, sender: ConnectionNumber) {
         self.now = event.at;
         self.losses.note_shrinks(event, ledger);
@@ -238,7 +238,7 @@ impl AccountFold {
                 self.sends.observe(event, fact, (ledger, &self.leaders), sender);
                 self.observe_client(event, fact, ledger);
             }
-            // With acks=0 no answer says whether a record arrived. The leader's append does.
+            // With acks=0 there is no response, so only the leader's append shows that a record arrived.
             Fact::Log(LogFact::RecordsAppended { batch, partition }) => {
                 self.late.append(event, batch.records.len());
                 for (producer, offset, digest) in self.writers.store(*partition, batch) {
@@ -282,7 +282,7 @@ impl AccountFold {
     }
 
     fn observe_world(&mut self, event: &Event, fact: &WorldFact, ledger: &Ledger) {
-        // No scenario sets the clock of a client: it is that of the computer.
+        // Scenarios never set a client's clock, so this event describes the host clock of an external client.
         if let (ProcessId::Client(_), WorldFact::ClockSet { offset_us, .. }) = (event.process, fact) {
             self.sends.set_clock(*offset_us);
         }
@@ -296,7 +296,7 @@ impl AccountFold {
         self.losses.observe_world(event, fact);
     }
 
-    /// The account up to now.
+    /// Returns the client summary for the run so far.
     pub(super) fn report(&self, ledger: &Ledger, names: &Names) -> Account {
         let losses = self.losses.report(ledger);
         Account {
@@ -309,7 +309,7 @@ impl AccountFold {
     }
 }
 
-/// Keeps the longer of two spans, or the earlier of two equal ones.
+/// Updates `longest` if the span from `from` to `to` is longer. On a tie, the earlier span is kept.
 fn keep_longest(longest: &mut Span, from: Instant, to: Instant) {
     let length = to.since(from);
     if length > longest.length {

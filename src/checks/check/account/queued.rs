@@ -1,11 +1,12 @@
-//! How long records have waited in their producer before the first attempt to send them.
+//! Estimates how long records waited in an external producer's queue before the first attempt to send them.
 //!
-//! While a partition has no leader, a producer keeps its records, and no event tells of them. But Java's client and librdkafka give each
-//! record its timestamp when the application sends it.
+//! While a partition has no leader, a producer buffers its records, and the simulator sees no events for them. However, the Java
+//! client and librdkafka timestamp each record when the application calls `send`, so the timestamp reveals the wait.
 //!
-//! Invariant: in doubt a record has not waited. Applications may choose timestamps themselves. So a timestamp counts only if the time since then
-//! is that in which the partition had no leader, or if the producer's records have come within a second of their timestamps so far; and none
-//! may have the timestamp of a record in another topic, as what Kafka Streams writes.
+//! Invariant: if the evidence is ambiguous, a record counts as not having waited, because applications may set their own
+//! timestamps. A timestamp is trusted only if the delay matches a period in which the partition had no leader, or if the producer's
+//! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted if one of them
+//! matches a record in another topic, as happens with Kafka Streams output.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +14,24 @@ use super::{NOTICED, Span};
 use tribunal_model::ids::{ProcessId, TopicId};
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
-/// How many records show how a producer chooses its timestamps.
+/// The number of records needed to determine how a producer assigns timestamps.
 const KNOWN_FROM: u32 = 3;
 
-/// How long after the election a producer may learn of the new leader: `metadata.max.age.ms` does not matter then, its back-off does.
+/// The time that a producer may take to discover a new leader after an election. This time depends on the producer's retry backoff
+/// rather than on `metadata.max.age.ms`.
 const SEARCH: Duration = Duration(2_000_000);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct QueueTimes {
-    /// How far the clocks of applications are ahead of the run's, in microseconds.
+    /// The amount by which the applications' clocks are ahead of the simulated clock, in microseconds.
     ahead_us: i64,
     producers: BTreeMap<ProcessId, Lags>,
     /// The topic of the first record with each timestamp.
     topics: BTreeMap<Timestamp, TopicId>,
 }
 
-/// The time from a timestamp to the first attempt, in microseconds, on whichever clock the application has.
+/// Statistics on the lag between a record's timestamp and its first send attempt, in microseconds. The lag includes any offset in
+/// the application's clock.
 #[derive(Clone, Copy, Debug, Default)]
 struct Lags {
     records: u32,
@@ -42,8 +45,8 @@ impl QueueTimes {
         self.ahead_us = ahead_us;
     }
 
-    /// Returns how long a record has waited that is sent for the first time. `leaderless`: the longest time in which its partition had no
-    /// leader.
+    /// Returns how long a record waited before its first send attempt. `leaderless` is the longest period during which the record's
+    /// partition had no leader.
     pub(super) fn send(&mut self, by: ProcessId, topic: TopicId, timestamp: Timestamp, at: Instant, leaderless: Span) -> Duration {
         let now = i64::try_from(at.0).unwrap_or(i64::MAX).saturating_add(self.ahead_us);
         let lag = now.saturating_sub((timestamp.0 - Timestamp::RUN_START.0).saturating_mul(1_000));
@@ -53,7 +56,7 @@ impl QueueTimes {
         let noticed = i64::try_from(NOTICED.0).unwrap_or(i64::MAX);
         let is_clock = lags.records >= KNOWN_FROM && lags.most - lags.least < noticed && !lags.copies_timestamps;
         let waited = lag.saturating_sub(lags.least);
-        // What was waited for does not count as the producer's habit.
+        // A record that had to wait does not update the producer's typical lag.
         if is_clock && waited >= noticed {
             return Duration(waited.unsigned_abs());
         }
@@ -81,7 +84,8 @@ mod tests {
         Timestamp(Timestamp::RUN_START.0 + ms)
     }
 
-    /// Each record has a topic, its timestamp and the time of its first attempt, in milliseconds.
+    /// Returns the wait of each record, given its topic, its timestamp and the time of its first attempt. All times are in
+    /// milliseconds.
     fn waited(records: &[(u32, i64, u64)]) -> Vec<u64> {
         let mut times = QueueTimes::default();
         let mut send = |(topic, timestamp, at): &(u32, i64, u64)| {
@@ -96,7 +100,7 @@ mod tests {
         // The application's clock is 100 s ahead.
         let records =
             [(1, 100_000, 10), (1, 100_010, 15), (1, 100_020, 25), (1, 100_030, 9_030), (1, 105_000, 9_031), (1, 109_100, 9_105)];
-        // Less the least that a record has taken to its first attempt.
+        // Each wait excludes the smallest lag that any record has had before its first attempt.
         assert_eq!(waited(&records), [0, 0, 0, 8_995, 4_026, 0]);
     }
 
@@ -106,7 +110,7 @@ mod tests {
         let leaderless = Span { from: Instant(1_000_000), length: Duration(8_000_000) };
         let mut send = |ms, at| times.send(ProcessId::Client(1), TopicId(1), time(ms), Instant(at), leaderless).0;
         assert_eq!([send(2_000, 9_200_000), send(9_100, 9_300_000)], [7_200_000, 0]);
-        // It was written down before the outage, and had no reason to wait from then on.
+        // This timestamp is from long before the outage, so the outage cannot explain the delay.
         assert_eq!(send(-60_000, 9_400_000), 0);
     }
 

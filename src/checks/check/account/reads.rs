@@ -1,7 +1,7 @@
-//! What groups, and consumers without one, read, and how long they read nothing.
+//! Tracks what consumer groups and standalone consumers have read, and how long they went without reading.
 //!
-//! A group has read a partition up to its *frontier*. Records below that no member ever read are a gap, and its cause is the reason
-//! for which a position was set beyond it.
+//! A group's *frontier* is the offset up to which it has read a partition. Records below the frontier that no member ever read form
+//! a *gap*. The cause of a gap is the reason why a position was set beyond it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,23 +26,24 @@ struct Gap {
 
 #[derive(Clone, Debug)]
 struct ReadProgress {
-    /// The highest position that any member has reached. A rewind leaves it; only a truncation of the log lowers it.
+    /// The highest position that any member has reached. A rewind does not lower the frontier, but a log truncation does.
     frontier: Offset,
     position: Offset,
     gaps: Vec<Gap>,
     read_at: Instant,
     is_paused: bool,
-    /// The application has chosen the position.
+    /// Whether the application chose the position with a seek.
     is_sought: bool,
 }
 
 #[derive(Clone, Debug, Default)]
 struct ReaderProgress {
     group: Option<GroupId>,
-    /// The consumers that read for it. One that crashed is still expected to read, one that left is not.
+    /// The consumers that read on behalf of the group. A crashed consumer is still expected to read, but a consumer that left the
+    /// group is not.
     members: BTreeSet<ProcessId>,
     topics: BTreeSet<String>,
-    /// Since when it wants to read.
+    /// The time at which the group or consumer first wanted to read.
     subscribed_at: Option<Instant>,
     partitions: BTreeMap<TopicPartition, ReadProgress>,
     read_again: u64,
@@ -52,28 +53,28 @@ struct ReaderProgress {
     work: BTreeMap<TopicPartition, Work>,
 }
 
-/// What the application of a group has made of a partition.
+/// An application's progress in processing a partition.
 #[derive(Clone, Debug, Default)]
 struct Work {
     processed: Ranges,
-    /// From the first record that was processed or committed on.
+    /// The offset of the first record that was processed or committed.
     from: Option<Offset>,
-    /// The committed offset, and since when.
+    /// The committed offset and the time of the commit.
     committed: (Offset, Instant),
 }
 
 impl Work {
-    /// The records that were committed and never processed: nobody comes back to them.
+    /// Returns the number of records that were committed but never processed. No consumer will read those records again.
     fn left_out(&self, ledger: &PartitionLedger, now: Instant) -> u64 {
         let (committed, since) = self.committed;
-        // An application that commits first may still be at work.
+        // An application that commits before processing may still be working on the records.
         let Some(from) = self.from.filter(|_| now.since(since) >= ON_ITS_WAY) else { return 0 };
         let left_out = |offset: &Offset| ledger.is_readable(*offset) && !self.processed.contains(*offset);
         (from.0..committed.0).map(Offset).filter(left_out).count() as u64
     }
 }
 
-/// The longest time without reads, and its partition.
+/// The longest period without reads, and the partition in which it occurred.
 #[derive(Clone, Copy, Debug, Default)]
 struct ReadWait {
     span: Span,
@@ -94,7 +95,7 @@ pub(super) struct ReadAccount {
     readers: Vec<ReaderProgress>,
     of_process: BTreeMap<ProcessId, usize>,
     of_group: BTreeMap<GroupId, usize>,
-    /// When the records of a partition became readable: up to which offset (excluded) since when.
+    /// The times at which each partition's records became readable, as pairs of an exclusive end offset and a time.
     readable: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
 }
 
@@ -109,7 +110,7 @@ impl ReadAccount {
         all
     }
 
-    /// Applies a client's fact.
+    /// Processes a client event.
     pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact, ledger: &Ledger) {
         let process = event.process;
         match fact {
@@ -132,7 +133,8 @@ impl ReadAccount {
                 self.reader_mut(process).set_position(process, Place::new(*partition, *offset), *why, event.at, start);
             }
             ClientFact::PollReturned { poll } if !poll.records.is_empty() => {
-                // What a consumer has read counts as committed, also if its leader has not reported a high watermark above it.
+                // Any record that a consumer has read counts as committed, even if the leader has not reported a high watermark
+                // above the record.
                 self.commit(event.at, ledger.partition(poll.partition));
                 let first = poll.records.first().map_or(poll.position, |record| record.offset);
                 let readable_at = self.readable_at(poll.partition, first).unwrap_or(event.at);
@@ -158,21 +160,22 @@ impl ReadAccount {
         }
     }
 
-    /// After the committed part of a partition's log changed.
+    /// Updates the readable range of a partition after its committed log has changed.
     pub(super) fn commit(&mut self, at: Instant, ledger: Option<&PartitionLedger>) {
         let Some(ledger) = ledger.filter(|ledger| ledger.is_data()) else { return };
         let end = ledger.committed_end();
         let readable = self.readable.entry(ledger.partition).or_default();
         let mut since = at;
         let mut was_cut = false;
-        // The committed log becomes shorter when a new leader lacks records. What is left has been readable as long as before.
+        // The committed log shrinks when a new leader lacks records. The remaining records keep the time at which they became
+        // readable.
         while let Some((_, earlier)) = readable.pop_if(|(known, _)| *known > end) {
             (since, was_cut) = (earlier, true);
         }
         if readable.last().map_or(Offset::ZERO, |(known, _)| *known) < end {
             readable.push((end, since));
         }
-        // Other records take the offsets from `end` on, and no reader has read those.
+        // New records will reuse the offsets from `end` onward, and no consumer has read those records.
         if was_cut {
             for reader in &mut self.readers {
                 if let Some(progress) = reader.partitions.get_mut(&ledger.partition) {
@@ -183,7 +186,8 @@ impl ReadAccount {
         }
     }
 
-    /// A process died. One that shut down cleanly reads no more; one that crashed is still expected to.
+    /// Handles the termination of a process. A consumer that shut down cleanly is no longer expected to read, but a crashed
+    /// consumer is.
     pub(super) fn end_life(&mut self, process: ProcessId, was_orderly: bool) {
         if was_orderly && let Some(reader) = self.of_process.get(&process).and_then(|index| self.readers.get_mut(*index)) {
             reader.members.remove(&process);
@@ -209,7 +213,7 @@ impl ReadAccount {
                 longest_partition: String::new(),
             };
             let mut longest = reader.longest;
-            // Without members nothing is expected to be read.
+            // A group without members is not expected to read anything.
             if !reader.members.is_empty() {
                 (account.unread, longest) = self.look_at_rest(reader, now, ledger, losses, names);
             }
@@ -220,7 +224,7 @@ impl ReadAccount {
         order.into_iter().filter_map(account).collect()
     }
 
-    /// The number of records that a reader could still read, and its longest wait, including the present one.
+    /// Returns the number of records that a group or consumer has not read yet, and its longest wait, including the current wait.
     fn look_at_rest(
         &self,
         reader: &ReaderProgress,
@@ -237,7 +241,7 @@ impl ReadAccount {
             let unread = of_topics.filter(|ledger| !reader.partitions.contains_key(&ledger.partition));
             unread.map(|ledger| (ledger.partition, ledger.highest_start, reader.subscribed_at.unwrap_or(now)))
         };
-        // The application leaves paused partitions unread on purpose.
+        // The application deliberately leaves paused partitions unread.
         let begun = reader.partitions.iter().filter(|(_, progress)| !progress.is_paused);
         let begun = begun.map(|(partition, progress)| (*partition, progress.frontier, progress.read_at));
         let late = Instant(now.0.saturating_sub(ON_ITS_WAY.0));
@@ -245,7 +249,7 @@ impl ReadAccount {
             let Some(ledger) = ledger.partition(partition).filter(|ledger| !ledger.is_deleted) else { continue };
             let Some(readable_at) = self.readable_at(partition, frontier) else { continue };
             let times = self.readable.get(&partition).map(Vec::as_slice).unwrap_or_default();
-            // A record that became readable just before the end may be in a fetch on its way.
+            // A record that became readable just before the run ended may still be in flight in a fetch response.
             let known = times.partition_point(|(_, since)| *since <= late);
             let end = known.checked_sub(1).and_then(|index| times.get(index)).map_or(Offset::ZERO, |(end, _)| *end);
             let unread = losses.count(partition, frontier, end, |offset| ledger.is_readable(offset));
@@ -257,7 +261,7 @@ impl ReadAccount {
         (all_unread, longest)
     }
 
-    /// Since when the record at an offset is readable.
+    /// Returns the time at which the record at an offset became readable.
     fn readable_at(&self, partition: TopicPartition, offset: Offset) -> Option<Instant> {
         let times = self.readable.get(&partition)?;
         times.get(times.partition_point(|(end, _)| *end <= offset)).map(|(_, since)| *since)
@@ -288,7 +292,7 @@ impl ReadAccount {
         if index == next {
             self.readers.push(ReaderProgress::default());
         }
-        self.readers.get_mut(index).expect("every place in the table is one of the list")
+        self.readers.get_mut(index).expect("every index in `of_process` refers to an entry in `readers`")
     }
 }
 
@@ -313,20 +317,21 @@ impl ReaderProgress {
             frontier: Offset::ZERO,
             position: offset,
             gaps: Vec::new(),
-            // It has waited since it wanted to read, not since it could begin.
+            // The wait starts when the consumer subscribes, not when its position is first set.
             read_at: since,
             is_paused: false,
             is_sought: false,
         });
         progress.position = offset;
-        // A seek is the application's decision. A reset follows from `auto.offset.reset`, and the records that it skips are missed.
+        // A seek is the application's own decision. A reset is caused by `auto.offset.reset`, so the records that it skips count as
+        // missed.
         let was_chosen = match why {
             PositionReason::Beginning | PositionReason::End | PositionReason::Seek | PositionReason::Timestamp => true,
             PositionReason::Reset | PositionReason::Truncation | PositionReason::Committed | PositionReason::NoCommit => false,
         };
         progress.is_sought = was_chosen;
         if offset > progress.frontier {
-            // Records deleted before a reader started are not missing.
+            // Records that were deleted before a consumer started do not count as missed.
             let was_deleted = is_first && offset <= start;
             if !was_chosen && !was_deleted {
                 progress.gaps.push(Gap { from: progress.frontier, to: offset, why });
@@ -344,12 +349,12 @@ impl ReaderProgress {
             let is_known = |record: &&ReadRecord| record.offset < progress.frontier;
             self.read_again += poll.records.iter().filter(is_known).count() as u64;
         }
-        // Only a truncation moves the frontier below the position. Without KIP-320 the consumer reads on from its position and
-        // misses the records that were written below it since.
+        // Only a truncation moves the frontier below the position. Without KIP-320, the consumer continues from its position and
+        // misses any records that have since been written below that position.
         if from > progress.frontier {
             progress.gaps.push(Gap { from: progress.frontier, to: from, why: PositionReason::Truncation });
         }
-        // Another member, or the same one after a rewind, may read what was skipped before.
+        // Skipped records may still be read later, either by another member or after a rewind.
         if !progress.gaps.is_empty() {
             progress.gaps = progress.gaps.iter().flat_map(|gap| gap.without(from, to)).collect();
         }
@@ -362,16 +367,17 @@ impl ReaderProgress {
         for (partition, progress) in self.partitions.iter().filter(|(_, progress)| !progress.gaps.is_empty()) {
             let Some(ledger) = ledger.partition(*partition).filter(|ledger| !ledger.is_deleted) else { continue };
             for gap in &progress.gaps {
-                // A cleaned record has a newer one of its key, so a reader need not see it.
+                // A record that compaction removed has been superseded by a newer record with the same key, so consumers do not
+                // need to read it.
                 let records = losses.count(*partition, gap.from, gap.to, |offset| !ledger.cleaned.contains(offset));
                 let why = match gap.why {
-                    PositionReason::Reset => "its position was out of range, and auto.offset.reset decided",
-                    PositionReason::NoCommit => "the group had no committed offset there, and auto.offset.reset decided",
-                    PositionReason::Committed => "its committed offset was beyond them",
-                    _ => "the log was truncated below its position and written again",
+                    PositionReason::Reset => "the position was out of range, so auto.offset.reset applied",
+                    PositionReason::NoCommit => "the group had no committed offset, so auto.offset.reset applied",
+                    PositionReason::Committed => "the committed offset was already further ahead",
+                    _ => "the log was truncated below the consumer's position and then rewritten",
                 };
                 if records > 0 {
-                    *counts.entry(format!("{}: {why}", names.topic(partition.topic))).or_default() += records;
+                    *counts.entry(format!("in {}: {why}", names.topic(partition.topic))).or_default() += records;
                 }
             }
         }
@@ -380,7 +386,7 @@ impl ReaderProgress {
 }
 
 impl Gap {
-    /// The range without these offsets (the second excluded).
+    /// Returns the parts of the gap that lie outside the range from `from` (inclusive) to `to` (exclusive).
     fn without(self, from: Offset, to: Offset) -> impl Iterator<Item = Self> {
         let before = Self { to: self.to.min(from), ..self };
         let after = Self { from: self.from.max(to), ..self };

@@ -1,7 +1,7 @@
-//! How long each send took, from its first attempt to the answer that ends it, and at which leaders sends failed.
+//! Tracks how long each send took from its first attempt to its final response, and at which leaders sends failed.
 //!
-//! A simulated producer reports a send once, however often it tries. Of an application that is connected over a socket each attempt is
-//! seen, and [`SendHistory`] knows which of them belong together.
+//! A simulated producer reports each send once, regardless of how often it retries. For an external application, every attempt is
+//! visible, and [`SendHistory`] determines which attempts belong to the same send.
 
 use std::collections::BTreeMap;
 
@@ -18,28 +18,28 @@ use tribunal_model::time::Instant;
 pub(in crate::check) struct Sends {
     open: BTreeMap<(ProcessId, SendId), Attempt>,
     times: BTreeMap<ProcessId, SendTimes>,
-    /// Of applications. A simulated producer has none.
+    /// The send history for external applications. Simulated producers do not need a history.
     pub(super) history: Option<SendHistory>,
 }
 
-/// The sends of a producer.
+/// The send statistics of one producer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendTimes {
     pub(super) all: u64,
-    /// Those that took [`NOTICED`] or longer.
+    /// The number of sends that took [`NOTICED`] or longer.
     pub(super) slow: u64,
     pub(super) longest: Span,
-    /// The sends without success, by partition and by the broker that led it then.
+    /// The number of unsuccessful sends, by partition, by the partition's leader at the time, and by error.
     pub(super) failed: BTreeMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
 }
 
 impl Sends {
-    /// Of clients whose every attempt is seen.
+    /// Creates a tracker for external clients, whose individual attempts are all visible.
     pub(super) fn of_applications() -> Self {
         Self { history: Some(SendHistory::default()), ..Self::default() }
     }
 
-    /// `sender`: the connection that the record came through, for an application.
+    /// Processes a client event. For an external application, `sender` is the connection that carried the record.
     pub(super) fn observe(
         &mut self,
         event: &Event,
@@ -79,7 +79,7 @@ impl Sends {
         }
     }
 
-    /// Counts an attempt that ends. The next attempt of the same send begins at the first one.
+    /// Records the end of an attempt. A retry of the same send is still timed from the start of the first attempt.
     fn end(&mut self, by: ProcessId, mut attempt: Attempt, at: Instant) -> Attempt {
         let times = self.times.entry(by).or_default();
         keep_longest(&mut times.longest, attempt.since, at);
@@ -90,19 +90,19 @@ impl Sends {
         attempt
     }
 
-    /// The clock of an application's computer.
+    /// Sets how far the clock of the application's host is ahead of the simulated clock.
     pub(super) fn set_clock(&mut self, ahead_us: i64) {
         if let Some(history) = &mut self.history {
             history.queued.set_clock(ahead_us);
         }
     }
 
-    /// A process died, and waits no longer.
+    /// Discards the pending sends of a terminated process.
     pub(super) fn end_life(&mut self, process: ProcessId) {
         self.open.retain(|(by, _), _| *by != process);
     }
 
-    /// What a producer's sends took until now.
+    /// Returns a producer's send statistics up to `now`, including pending sends.
     pub(super) fn times(&self, by: ProcessId, now: Instant) -> SendTimes {
         let mut times = self.times.get(&by).cloned().unwrap_or_default();
         for attempt in self.open.range((by, SendId(0))..=(by, SendId(u32::MAX))).map(|(_, attempt)| attempt) {
@@ -112,7 +112,7 @@ impl Sends {
         times
     }
 
-    /// The longest send of all.
+    /// Returns the duration of the slowest send by any producer.
     pub(super) fn longest(&self, now: Instant) -> Span {
         let longest = self.times.keys().map(|by| self.times(*by, now).longest);
         longest.max_by_key(|span| span.length).unwrap_or_default()

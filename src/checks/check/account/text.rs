@@ -1,4 +1,4 @@
-//! The account as text. Clients and topics without anything to report are left out.
+//! Formats the client summary as text. Clients and topics with nothing to report are omitted.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,17 +8,17 @@ use tribunal_model::error::ErrorCode;
 use tribunal_model::event::counted;
 use tribunal_model::time::Duration;
 
-/// Shorter waits are not reported.
+/// The shortest wait that the summary reports.
 pub(super) const NOTICED: Duration = Duration(1_000_000);
 
-/// The most partitions that are named for failed sends.
+/// The maximum number of partitions to list for failed sends.
 const PLACES_MAX: usize = 3;
 
 impl Account {
-    /// Further lines are summed up in the last.
+    /// The maximum number of lines in the summary. If there are more, the last line reports how many were omitted.
     pub const LINES_MAX: usize = 16;
 
-    /// One line for each finding, under the name of its client or topic. Empty when there is none.
+    /// Returns one line for each finding, grouped by client or topic. The result is empty if there are no findings.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         let producers = self.producers.iter().map(|producer| {
@@ -32,7 +32,7 @@ impl Account {
         let is_producer = |caller: &&CallAccount| self.producers.iter().any(|producer| producer.client == caller.client);
         let others = self.calls.iter().filter(|caller| !is_producer(caller));
         let calls = others.map(|caller| (caller.client.clone(), caller.lines()));
-        let quorum = (self.without_quorum >= NOTICED).then(|| format!("no leader for {} in all", seconds(self.without_quorum)));
+        let quorum = (self.without_quorum >= NOTICED).then(|| format!("no leader for a total of {}", seconds(self.without_quorum)));
         let quorum = [("metadata quorum".to_owned(), quorum.into_iter().collect::<Vec<_>>())];
         let topics = self.topics.iter().map(|topic| (topic.topic.clone(), topic.line().into_iter().collect()));
         let named: Vec<(String, Vec<String>)> =
@@ -46,14 +46,15 @@ impl Account {
         }
         if lines.len() > Self::LINES_MAX {
             let more = lines.split_off(Self::LINES_MAX - 1).len();
-            lines.push(format!("{more} more lines like these (all are in --json)"));
+            lines.push(format!("{more} more lines omitted (use --json to see everything)"));
         }
         lines
     }
 }
 
 impl Account {
-    /// The longest time in which a client got nothing done, with what it waited for; `None` below a second.
+    /// Returns the longest period during which a client made no progress, with a description of the wait. Returns `None` if that
+    /// period is shorter than a second.
     #[must_use]
     pub fn longest_wait(&self) -> Option<(Duration, String)> {
         let writers = self.producers.iter().flat_map(|producer| {
@@ -70,19 +71,19 @@ impl Account {
             .readers
             .iter()
             .map(|reader| (reader.without_reads, format!("{}, {}", reader.name, reader.longest_partition), "nothing read"));
-        // Of equal ones the first: all of a producer stood still, not one partition.
+        // On a tie, prefer the first entry, which reports the stall for the whole producer rather than for one partition.
         let longest = writers.chain(readers).rev().max_by_key(|(span, ..)| span.length)?;
         let (span, who, what) = longest;
         wait(what, span).map(|text| (span.length, format!("{who}: {text}")))
     }
 
-    /// How many records groups and consumers read again without being asked to.
+    /// Returns the number of records that consumers read again without seeking back to them.
     #[must_use]
     pub fn read_again(&self) -> u64 {
         self.readers.iter().map(|reader| reader.read_again).sum()
     }
 
-    /// How many sends failed, or never got an answer.
+    /// Returns the number of sends that failed or had an unknown outcome.
     #[must_use]
     pub fn failed_sends(&self) -> u64 {
         self.producers.iter().flat_map(|producer| producer.failed.values().chain(producer.unknown.values())).sum()
@@ -108,13 +109,13 @@ impl ProducerAccount {
     fn lines(&self) -> Vec<String> {
         let mut lines: Vec<String> =
             self.lost.iter().map(|lost| format!("{} lost: {}", acknowledged(lost.records), lost.why)).collect();
-        let refused = [by_code(&self.failed, "send", "failed"), by_code(&self.unknown, "send", "unknown")];
+        let refused = [by_code(&self.failed, "send", "failed"), by_code(&self.unknown, "send", "had an unknown outcome")];
         let mut refused: Vec<String> = refused.into_iter().flatten().collect();
-        // The places are counted over all errors.
+        // The destinations are counted across both failed sends and sends with an unknown outcome.
         match refused.as_mut_slice() {
             [] => {}
             [only] => *only += &format!(": {}", self.places_of_failures()),
-            _ => refused.push(format!("these were {}", self.places_of_failures())),
+            _ => refused.push(format!("destinations of these sends: {}", self.places_of_failures())),
         }
         lines.extend(refused);
         if self.slow_sends > 0 {
@@ -122,18 +123,18 @@ impl ProducerAccount {
             lines.push(format!("{} of {all} sends took a second or longer, up to {longest}", grouped(self.slow_sends)));
         }
         if self.never_stored > 0 {
-            lines.push(format!("{} sent with acks=0 and never stored", counted(self.never_stored, "record")));
+            lines.push(format!("{} sent with acks=0 but never stored", counted(self.never_stored, "record")));
         }
         if self.stored_and_lost > 0 {
-            lines.push(format!("{} sent with acks=0, stored and lost", counted(self.stored_and_lost, "record")));
+            lines.push(format!("{} sent with acks=0 and stored, but later lost", counted(self.stored_and_lost, "record")));
         }
         if self.stored_late > 0 {
             let (records, late) = (counted(self.stored_late, "record"), seconds(self.latest));
-            lines.push(format!("{records} stored up to {late} after it had given up the attempt: that arrived late"));
+            lines.push(format!("{records} stored late, up to {late} after the producer had abandoned the attempt"));
         }
         lines.extend(wait("nothing sent", self.without_sends));
         let all = wait("no write acknowledged", self.without_writes);
-        // A single partition is named where it waited much longer than the producer as a whole.
+        // Name a single partition only if its wait was much longer than the wait of the producer as a whole.
         let is_much_longer = self.partition_without_writes.length > self.without_writes.length.plus(NOTICED);
         let one = wait("no write acknowledged", self.partition_without_writes).filter(|_| is_much_longer);
         lines.extend(all);
@@ -143,35 +144,35 @@ impl ProducerAccount {
 }
 
 impl ProducerAccount {
-    /// `18 to orders-1 (led by b3), 2 to orders-0 (led by b1)`.
+    /// Lists the destinations of failed sends, as in `18 to orders-1 (led by b3), 2 to orders-0 (led by b1)`.
     fn places_of_failures(&self) -> String {
         let mut places: Vec<_> = self.failed_at.iter().collect();
         places.sort_by_key(|(_, _, count)| std::cmp::Reverse(*count));
         let named = places.iter().take(PLACES_MAX).map(|(partition, leader, count)| {
-            let leader = if leader.is_empty() { "without a leader".to_owned() } else { format!("led by {leader}") };
+            let leader = if leader.is_empty() { "no leader".to_owned() } else { format!("led by {leader}") };
             format!("{} to {partition} ({leader})", grouped(*count))
         });
         let named = named.collect::<Vec<_>>().join(", ");
         let more = places.len().saturating_sub(PLACES_MAX);
-        if more > 0 { format!("{named}, and to {more} more") } else { named }
+        if more > 0 { format!("{named}, and {more} more") } else { named }
     }
 }
 
 impl ReaderAccount {
     fn lines(&self) -> Vec<String> {
-        let passed = |missing: &Missing| format!("{} never read, {}", acknowledged(missing.records), missing.why);
+        let passed = |missing: &Missing| format!("{} skipped {}", acknowledged(missing.records), missing.why);
         let mut lines: Vec<String> = self.passed_over.iter().map(passed).collect();
         if self.unread > 0 {
             lines.push(format!("{} still unread when the run ended", acknowledged(self.unread)));
         }
         if self.read_again > 0 {
-            lines.push(format!("{} read again", counted(self.read_again, "record")));
+            lines.push(format!("{} read more than once", counted(self.read_again, "record")));
         }
         if self.read_and_lost > 0 {
-            lines.push(format!("{} read, and lost afterwards", counted(self.read_and_lost, "record")));
+            lines.push(format!("{} read but later lost", counted(self.read_and_lost, "record")));
         }
         if self.never_processed > 0 {
-            lines.push(format!("{} committed and never processed", counted(self.never_processed, "record")));
+            lines.push(format!("{} committed but never processed", counted(self.never_processed, "record")));
         }
         lines.extend(by_code(&self.failed_commits, "commit", "failed"));
         lines.extend(wait("nothing read", self.without_reads).map(|wait| format!("{}: {wait}", self.longest_partition)));
@@ -187,13 +188,13 @@ impl CallAccount {
         let mut lines: Vec<String> = self.failed.iter().map(failed).collect();
         let TransactionCounts { timed_out, open, .. } = self.transactions;
         if timed_out > 0 {
-            lines.push(format!("{} aborted by transaction.timeout.ms", counted(timed_out, "transaction")));
+            lines.push(format!("{} aborted after exceeding transaction.timeout.ms", counted(timed_out, "transaction")));
         }
         if open > 0 {
-            lines.push("its last transaction was still open when the run ended".to_owned());
+            lines.push("the last transaction was still open when the run ended".to_owned());
         }
-        lines.extend(self.unanswered.as_ref().map(|(call, since)| format!("{call}, called at {since}, never returned")));
-        lines.extend(self.ended.map(|(code, since)| format!("could not go on after {since} ({})", code.name())));
+        lines.extend(self.unanswered.as_ref().map(|(call, since)| format!("{call} was called at {since} and never returned")));
+        lines.extend(self.ended.map(|(code, since)| format!("could not continue after {since} ({})", code.name())));
         lines
     }
 }
@@ -203,14 +204,14 @@ impl TopicAccount {
         let wait = wait("no leader", self.without_leader)?;
         let others = match self.leaderless.saturating_sub(1) {
             0 => String::new(),
-            others => format!(", and {} likewise", counted(others, "other partition")),
+            others => format!("; {} also had no leader", counted(others, "other partition")),
         };
         Some(format!("{}: {wait}{others}", self.partition))
     }
 }
 
 fn wait(what: &str, span: Span) -> Option<String> {
-    (span.length >= NOTICED).then(|| format!("{what} for {}, from {}", seconds(span.length), span.from))
+    (span.length >= NOTICED).then(|| format!("{what} for {}, starting at {}", seconds(span.length), span.from))
 }
 
 fn seconds(length: Duration) -> String {
@@ -222,7 +223,7 @@ fn by_code(codes: &BTreeMap<ErrorCode, u64>, what: &str, how: &str) -> Option<St
     let all: u64 = codes.values().sum();
     let named = |(code, count): (&ErrorCode, &u64)| match codes.len() {
         1 => code.name().to_owned(),
-        _ => format!("{} {count}", code.name()),
+        _ => format!("{}: {count}", code.name()),
     };
     let names: Vec<String> = codes.iter().map(named).collect();
     (all > 0).then(|| format!("{} {how} ({})", counted(all, what), names.join(", ")))
@@ -232,7 +233,7 @@ fn acknowledged(records: u64) -> String {
     counted(records, "acknowledged record")
 }
 
-/// `1,077`.
+/// Formats a number with thousands separators, as in `1,077`.
 fn grouped(count: u64) -> String {
     let digits = count.to_string();
     let groups: Vec<&str> = digits.as_bytes().rchunks(3).rev().filter_map(|group| std::str::from_utf8(group).ok()).collect();

@@ -1,4 +1,4 @@
-//! The answers that producers got, and how long they got none.
+//! Tracks the responses that producers received and how long producers went without an acknowledgment.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,19 +18,19 @@ struct WriterAccount {
     failed: BTreeMap<ErrorCode, u64>,
     unknown: BTreeMap<ErrorCode, u64>,
     all: SendCounts,
-    /// Its sends to each partition.
+    /// The producer's sends, by partition.
     lanes: BTreeMap<TopicPartition, SendCounts>,
-    /// When it has its first record to send.
+    /// The time at which the producer has its first record to send.
     begins: Option<Instant>,
     first_send: Option<Instant>,
 }
 
-/// The sends whose answers are counted together.
+/// A set of sends whose responses are tracked together.
 #[derive(Clone, Debug, Default)]
 struct SendCounts {
-    /// Sends without an answer.
+    /// The number of sends that are awaiting a response.
     open: u64,
-    /// Since when there has been something to send and nothing was acknowledged.
+    /// The start of the current period with pending sends but no acknowledgment.
     waits_since: Option<Instant>,
     given_up_at: Instant,
     longest: Span,
@@ -39,9 +39,9 @@ struct SendCounts {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Writers {
     writers: BTreeMap<ProcessId, WriterAccount>,
-    /// Nobody waits for a topic that is gone.
+    /// The deleted topics, whose partitions no longer accumulate waiting time.
     deleted: BTreeSet<TopicId>,
-    /// Records sent with acks=0 that no leader has written yet.
+    /// The records sent with `acks=0` that no leader has written yet.
     unconfirmed: BTreeMap<(TopicPartition, Digest), (ProcessId, Instant)>,
 }
 
@@ -54,7 +54,7 @@ impl Writers {
         Self { writers: writers.map(writer).collect(), ..Self::default() }
     }
 
-    /// Applies a client's fact.
+    /// Processes a client event.
     pub(super) fn observe(&mut self, event: &Event, fact: &ClientFact) {
         let live = |partition: TopicPartition| (!self.deleted.contains(&partition.topic)).then_some(partition);
         match fact {
@@ -79,7 +79,8 @@ impl Writers {
                 *writer.failed.entry(*code).or_default() += 1;
                 writer.each(live(*partition), |lane| lane.give_up(event.at));
             }
-            // The record was never queued (`max.block.ms`), so no answer is open. The producer has waited all the same.
+            // The record was never queued (`max.block.ms`), so no response is pending. The producer was still blocked during that
+            // time.
             ClientFact::SendRefused { code, .. } => {
                 let writer = self.writers.entry(event.process).or_default();
                 *writer.failed.entry(*code).or_default() += 1;
@@ -90,7 +91,8 @@ impl Writers {
         }
     }
 
-    /// A leader wrote these records. Returns those that were sent with acks=0, each with its producer.
+    /// Processes a batch that a leader wrote. Returns the records in the batch that were sent with `acks=0`, each with its
+    /// producer.
     pub(super) fn store(&mut self, partition: TopicPartition, batch: &BatchFacts) -> Vec<(ProcessId, Offset, Digest)> {
         if self.unconfirmed.is_empty() {
             return Vec::new();
@@ -102,7 +104,7 @@ impl Writers {
         batch.records.iter().filter_map(&mut confirm).collect()
     }
 
-    /// A topic was deleted: the waits for its partitions end. What is sent to a new one of its name counts there.
+    /// Ends the waits for the partitions of a deleted topic. Sends to a recreated topic with the same name are tracked separately.
     pub(super) fn delete(&mut self, topic: TopicId, at: Instant) {
         self.deleted.insert(topic);
         let lanes = self.writers.values_mut().flat_map(|writer| &mut writer.lanes);
@@ -111,7 +113,7 @@ impl Writers {
         }
     }
 
-    /// A process died, and no longer waits.
+    /// Ends the waits of a terminated process.
     pub(super) fn end_life(&mut self, process: ProcessId, at: Instant) {
         if let Some(writer) = self.writers.get_mut(&process) {
             for lane in writer.lanes.values_mut().chain([&mut writer.all]) {
@@ -120,7 +122,7 @@ impl Writers {
         }
     }
 
-    /// The account of each, in the order of the scenario.
+    /// Returns the summary for each producer, in scenario order.
     pub(super) fn report(
         &self,
         now: Instant,
@@ -145,7 +147,7 @@ impl Writers {
         let account = |(process, writer): (&ProcessId, &WriterAccount)| {
             let lost = losses.get(process).into_iter().flatten();
             let spans = writer.lanes.iter().map(|(partition, lane)| (lane.longest_until(now), *partition));
-            // Of equal waits the first partition's.
+            // If several partitions have equally long waits, choose the first partition.
             let longest = spans.reduce(|one, other| if other.0.length > one.0.length { other } else { one });
             let (partition_without_writes, partition) = longest.unzip();
             let begins = writer.begins.unwrap_or_default();
@@ -180,7 +182,7 @@ impl Writers {
 }
 
 impl WriterAccount {
-    /// Applies a change to the sends of a partition, and to all.
+    /// Applies a change to both the partition's counts and the producer's overall counts.
     fn each(&mut self, partition: Option<TopicPartition>, change: impl Fn(&mut SendCounts)) {
         change(&mut self.all);
         if let Some(partition) = partition {
@@ -208,7 +210,7 @@ impl SendCounts {
         self.waits_since = (self.open > 0).then_some(at);
     }
 
-    /// A send without success does not end the wait: the next one continues it.
+    /// Records an unsuccessful send. The wait does not end, because the next send continues it.
     fn give_up(&mut self, at: Instant) {
         self.open = self.open.saturating_sub(1);
         self.given_up_at = at;
@@ -217,7 +219,7 @@ impl SendCounts {
     fn longest_until(&self, now: Instant) -> Span {
         let mut longest = self.longest;
         if let Some(since) = self.waits_since {
-            // Without open sends it waits for nothing: the wait ended when the last one was given up.
+            // If no sends are pending, the wait ended when the last send was abandoned.
             keep_longest(&mut longest, since, if self.open > 0 { now } else { self.given_up_at });
         }
         longest

@@ -1,7 +1,5 @@
-//! The story of one committed record of the metadata log: its copies when it was committed, how they were lost, and the rule of the
-//! quorum that would have kept it.
-//!
-//! Called by: [`super::Verdict`].
+//! Reconstructs the history of a lost metadata record. The history shows which servers had the record when it was committed, how
+//! they lost it, and which quorum rule would have prevented the loss.
 
 use super::super::{CheckResult, Place};
 use super::removal::{CopyRemoval, Removal};
@@ -9,33 +7,33 @@ use super::story::Fold;
 use tribunal_model::event::{Event, Fact, LogFact, RaftFact, WorldFact};
 use tribunal_model::ids::{Digest, LeaderEpoch, ProcessId, Step, TopicPartition};
 
-/// The story of a lost record of the metadata.
+/// The history of a committed metadata record that was lost.
 pub(super) struct MetadataStory {
     pub(super) place: Place,
     pub(super) committed_at: Step,
     pub(super) committed_by: ProcessId,
     pub(super) epoch: LeaderEpoch,
-    /// The servers that had it then.
+    /// The servers that had the record when it was committed.
     pub(super) holders: Vec<ProcessId>,
     pub(super) removals: Vec<Removal>,
-    /// The last leader and its epoch.
+    /// The last quorum leader and its epoch.
     pub(super) now: Option<(ProcessId, LeaderEpoch)>,
     pub(super) remedy: MissingRule,
 }
 
-/// The rule that would have kept it.
+/// The quorum rule that would have prevented the loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MissingRule {
-    /// A voter with a new disk counted as the same voter.
+    /// A controller with a replaced disk still counted as the same voter.
     VoterUuid,
-    /// The voters were changed before the leader had committed anything of its own epoch.
+    /// The voter set changed before the leader had committed a record in its own epoch.
     ReconfigGuard,
-    /// None of these.
+    /// No known rule would have prevented the loss.
     None,
 }
 
 impl MetadataStory {
-    /// The story behind a check's result, if that is about a committed record of the metadata.
+    /// Reconstructs the history behind a check's result. Returns `None` unless the result concerns a committed metadata record.
     pub(super) fn of(events: &[Event], result: &CheckResult) -> Option<Self> {
         let place = result.place.filter(|place| place.partition == TopicPartition::METADATA)?;
         if !matches!(result.name, "committed-kept" | "leader-completeness") {
@@ -70,10 +68,10 @@ impl MetadataStory {
     }
 }
 
-/// What the server that committed the offset had written there last before.
+/// Returns the digest of the record that the committing server most recently wrote at the offset before the commit.
 fn written(events: &[Event], place: Place, committed: &Event) -> Option<Digest> {
     let of_committer = |event: &&Event| event.process == committed.process && event.step < committed.step;
-    // From the last one back: a truncated offset is written again.
+    // Search backward, because an offset is rewritten after a truncation.
     events.iter().rev().filter(of_committer).find_map(|event| {
         let batches = match &event.fact {
             Fact::Log(LogFact::RecordsAppended { partition, batch } | LogFact::RecordsReplicated { partition, batch, .. })
@@ -96,7 +94,7 @@ fn remedy(events: &[Event], removals: &[Removal]) -> MissingRule {
         || events.iter().any(|event| {
             matches!(event.fact, Fact::World(WorldFact::DiskReplaced { .. })) && matches!(event.process, ProcessId::Controller(_))
         });
-    // Without directory ids a server with an empty disk votes as before, and can elect a leader that lacks committed records
+    // Without directory IDs, a server with an empty disk keeps its vote and can elect a leader that lacks committed records
     // (KIP-853).
     if lost_a_disk && events.iter().any(is_by_number) {
         return MissingRule::VoterUuid;

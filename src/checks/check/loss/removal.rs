@@ -1,6 +1,4 @@
-//! How one copy of a record was lost.
-//!
-//! Called by: [`super::story`], [`super::metadata`].
+//! Describes how one replica lost a record.
 
 use std::fmt;
 
@@ -13,15 +11,15 @@ pub(super) struct Removal {
     pub(super) how: CopyRemoval,
 }
 
-/// What a disk did before a log was read back from it.
+/// The disk failure that occurred before a log was recovered from the disk.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum DiskHistory {
-    /// It lost unsynced data.
+    /// The disk lost unsynced data.
     #[default]
     LostUnsynced,
-    /// It reported a sync that it had not done.
+    /// The disk reported a successful sync without persisting the data.
     Lied,
-    /// It returned other bytes than were written.
+    /// The disk returned corrupted data.
     Corrupted,
 }
 
@@ -33,7 +31,7 @@ pub(super) enum CopyRemoval {
         to: Offset,
         why: TruncationReason,
     },
-    /// The recovered log was shorter, because of this.
+    /// The log was shorter after recovery, because of the failure in `disk`.
     Recovered {
         end: Offset,
         disk: DiskHistory,
@@ -41,7 +39,7 @@ pub(super) enum CopyRemoval {
     /// The partition was reassigned, and the replica deleted its log.
     Deleted,
     DiskReplaced,
-    /// Another record was written at its offset.
+    /// A different record was written at the same offset.
     Overwritten,
 }
 
@@ -50,23 +48,23 @@ impl fmt::Display for CopyRemoval {
         match self {
             Self::Cut { from, to, why } => {
                 let why = match why {
-                    TruncationReason::DivergingEpoch => "its leader's log differs from there",
-                    TruncationReason::HighWatermark => "that was its high watermark",
-                    TruncationReason::BehindLogStart => "its leader's log starts later",
+                    TruncationReason::DivergingEpoch => "to match the leader",
+                    TruncationReason::HighWatermark => "to match its own high watermark",
+                    TruncationReason::BehindLogStart => "because the leader's log starts later",
                 };
-                write!(f, "truncated its log from {from} to {to}: {why}")
+                write!(f, "truncated its log to offset {to} (from {from}) {why}")
             }
             Self::Recovered { end, disk } => {
                 let why = match disk {
-                    DiskHistory::LostUnsynced => "the rest had not been synced",
-                    DiskHistory::Lied => "its disk had falsely reported a sync of the rest",
-                    DiskHistory::Corrupted => "its disk returned other bytes than were written",
+                    DiskHistory::LostUnsynced => "the rest had not been synced to disk",
+                    DiskHistory::Lied => "its disk had falsely reported the rest as synced",
+                    DiskHistory::Corrupted => "its disk returned corrupted data",
                 };
-                write!(f, "recovered its log up to {end}: {why}")
+                write!(f, "recovered its log only up to offset {end}, because {why}")
             }
-            Self::Deleted => f.write_str("deleted its log, because the partition was reassigned"),
+            Self::Deleted => f.write_str("deleted its log because the partition was reassigned"),
             Self::DiskReplaced => f.write_str("restarted with an empty disk"),
-            Self::Overwritten => f.write_str("wrote another record over it"),
+            Self::Overwritten => f.write_str("overwrote the record with a different one"),
         }
     }
 }

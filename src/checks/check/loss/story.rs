@@ -1,6 +1,5 @@
-//! The story of one acknowledged record: its copies when it was acknowledged, and how each of them was lost.
-//!
-//! Called by: [`super::Verdict`].
+//! Reconstructs the history of a lost record. The history shows which replicas had the record when it was acknowledged and how each
+//! replica lost it.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -20,7 +19,7 @@ use tribunal_model::event::{
 use tribunal_model::files::{FileName, FilePath, Folder};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, Step};
 
-/// The story of a lost record.
+/// The history of an acknowledged record that was lost.
 pub(super) struct LossStory<'a> {
     pub(super) place: Place,
     pub(super) epoch: Option<LeaderEpoch>,
@@ -41,16 +40,16 @@ pub(super) struct LossStory<'a> {
     pub(super) now: LeaderNow,
     pub(super) was_committed: bool,
     pub(super) was_unclean: bool,
-    /// Other replicas still had the record at `doomed_at`.
+    /// Whether other replicas still had the record at `doomed_at`.
     pub(super) was_elsewhere: bool,
-    /// The controller keeps eligible leader replicas (KIP-966).
+    /// Whether the controller tracks eligible leader replicas (KIP-966).
     pub(super) has_eligible_leaders: bool,
     pub(super) replicas: usize,
     pub(super) topic_config: &'a [(String, String)],
     doom: Option<&'a Event>,
 }
 
-/// The replicas with and without the record when it was acknowledged.
+/// The replicas that did and did not have the record when it was acknowledged.
 #[derive(Default)]
 pub(super) struct Copies {
     pub(super) holders: BrokerSet,
@@ -58,7 +57,7 @@ pub(super) struct Copies {
     pub(super) short: Vec<(ProcessId, Offset)>,
 }
 
-/// The leader at the end of the trace, and what it has at the record's offset.
+/// The leader at the end of the trace, and the record that the leader has at the lost record's offset.
 pub(super) struct LeaderNow {
     pub(super) leader: Option<(ProcessId, LeaderEpoch)>,
     pub(super) end: Offset,
@@ -66,7 +65,7 @@ pub(super) struct LeaderNow {
 }
 
 impl<'a> LossStory<'a> {
-    /// The story behind a check's result, if that is about an acknowledged record.
+    /// Reconstructs the history behind a check's result. Returns `None` unless the result concerns an acknowledged record.
     pub(super) fn of(events: &'a [Event], result: &CheckResult) -> Option<Self> {
         if !matches!(result.name, "acks-all-durable" | "any-ack-durable") {
             return None;
@@ -95,7 +94,7 @@ impl<'a> LossStory<'a> {
             }
             _ => None,
         });
-        // A restarted producer can reuse a send id, so the last match is the acknowledged record.
+        // A restarted producer can reuse a send ID, so the last match is the acknowledged record.
         let sent = sent.last();
         Some(Self {
             place,
@@ -126,7 +125,7 @@ impl<'a> LossStory<'a> {
         })
     }
 
-    /// The event from which on no clean election can bring the record back.
+    /// Describes the point of no return, which is the event after which no clean election can recover the record.
     pub(super) fn doom(&self, names: &Names) -> String {
         let Some(event) = self.doom else { return String::new() };
         let name = names.process(event.process);
@@ -143,7 +142,7 @@ impl<'a> LossStory<'a> {
     }
 }
 
-/// Follows the logs of one partition.
+/// Replays events to track the logs of one partition.
 pub(super) struct Fold {
     place: Place,
     digest: Digest,
@@ -159,7 +158,7 @@ pub(super) struct Fold {
 }
 
 impl Fold {
-    /// Follows the record with this digest from its acknowledgement or commit on.
+    /// Creates a tracker that follows the record with this digest from its acknowledgment or commit onward.
     pub(super) fn new(place: Place, digest: Digest, acked_at: Step) -> Self {
         Self {
             place,
@@ -181,7 +180,7 @@ impl Fold {
             Fact::Log(fact) => self.observe_log(event, fact),
             Fact::Replica(ReplicaFact::BecameLeader { partition, epoch, high_watermark, .. }) if self.is_mine(*partition) => {
                 let is_newest = self.ledger.become_leader(event.process, *epoch, *high_watermark);
-                // A broker that acts on old metadata decides nothing about the committed log.
+                // A broker that becomes leader based on stale metadata does not affect the committed log.
                 if is_newest {
                     self.ledger.abandon_lost(event.process);
                 }
@@ -195,7 +194,7 @@ impl Fold {
                 self.change(now);
             }
             Fact::Controller(ControllerFact::LeaderElected { partition, clean: false, .. }) if self.is_mine(*partition) => {
-                // An election before the acknowledgement cannot have lost the record.
+                // An election before the acknowledgment cannot have caused the loss.
                 self.was_unclean |= event.step > self.acked_at;
             }
             Fact::World(WorldFact::DiskReplaced { .. }) => {
@@ -247,7 +246,7 @@ impl Fold {
                 self.watch(event, CopyRemoval::Deleted, |ledger| ledger.delete_copy(event.process));
             }
             LogFact::LogRecovered { recovery } if self.is_mine(recovery.partition) => self.recover(event, recovery),
-            // Where a log existed before, its folder was lost with all records.
+            // If a log existed before, its directory was lost along with all of its records.
             LogFact::LogCreated { partition } if self.is_mine(*partition) => {
                 self.recover(event, &Arc::new(RecoveryFacts::of_nothing(*partition)));
             }
@@ -262,7 +261,7 @@ impl Fold {
         });
     }
 
-    /// A disk did this to the log since its last recovery.
+    /// Records a disk failure that has affected the log since its last recovery.
     fn blame(&mut self, process: ProcessId, what: DiskHistory) {
         let worst = self.disks.entry(process).or_default();
         *worst = what.max(*worst);
@@ -279,11 +278,11 @@ impl Fold {
         }
     }
 
-    /// Applies an event to a log, and notes it if that removes the record.
+    /// Applies a change to a log, and records a removal if the change deletes the tracked record.
     fn watch(&mut self, event: &Event, how: CopyRemoval, change: impl FnOnce(&mut PartitionLedger)) {
         let had = self.has(event.process);
         change(&mut self.ledger);
-        // Copies that were lost before the acknowledgement did not count for it.
+        // Ignore replicas that lost the record before the acknowledgment, because the acknowledgment did not depend on them.
         if had && !self.has(event.process) && event.step > self.acked_at {
             self.removals.push(Removal { step: event.step, process: event.process, how });
         }
@@ -303,7 +302,7 @@ impl Fold {
         holders.filter_map(|process| if let ProcessId::Broker(broker) = process { Some(broker) } else { None }).collect()
     }
 
-    /// Every server that has the record.
+    /// Returns every server that has the record.
     pub(super) fn holding(&self) -> Vec<ProcessId> {
         self.ledger.copies().iter().map(|copy| copy.process).filter(|process| self.has(*process)).collect()
     }
@@ -329,7 +328,7 @@ impl Fold {
     }
 }
 
-/// The record with this digest, as it was sent.
+/// Describes the record with this digest by the key and value with which it was sent.
 fn describe(events: &[Event], place: Place, digest: Digest) -> String {
     let sent = events.iter().find_map(|event| match &event.fact {
         Fact::Client(ClientFact::SendInvoked { partition, record, .. })
@@ -346,7 +345,7 @@ fn describe(events: &[Event], place: Place, digest: Digest) -> String {
     }
 }
 
-/// Bytes as text, shortened to fit a line.
+/// Formats bytes as a quoted string, shortened to fit on a line.
 fn quote(bytes: Option<&Bytes>) -> String {
     const SHOWN_MAX: usize = 24;
     let Some(bytes) = bytes else { return "null".to_owned() };

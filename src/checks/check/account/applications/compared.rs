@@ -1,4 +1,4 @@
-//! What applications have made of the records of a topic: `--each`, `--count` and `--expect`.
+//! Evaluates the output topics of external applications, for the options `--each`, `--count` and `--expect`.
 
 use std::collections::BTreeMap;
 
@@ -7,34 +7,36 @@ use crate::check::account::history::SentContent;
 use crate::trace::Names;
 use tribunal_model::ids::TopicPartition;
 
-/// How many records a comparison names.
+/// The maximum number of records that a comparison lists for each kind of difference.
 const NAMED: usize = 3;
 
-/// The last value of each key.
+/// The latest value for each key.
 pub type Contents = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// What an application has made of the records of a topic, record by record, in the order in which they were sent.
+/// The result of comparing an input topic with an output topic. Each list holds record names in the order in which the records were
+/// sent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Compared {
-    /// The records of the first topic.
+    /// The number of records in the input topic.
     pub read: u64,
-    /// Those without one in the second topic.
+    /// The input records that have no matching output record.
     pub missing: Vec<String>,
-    /// Those with more than one there.
+    /// The input records that have more than one matching output record.
     pub repeated: Vec<String>,
-    /// Records of the second topic that belong to none of the first.
+    /// The output records that match no input record.
     pub unknown: Vec<String>,
 }
 
-/// The records of a topic, by what tells them from others. They can be compared with those of another cluster.
+/// The records in a topic, indexed by key, or by value for records without a key. The records can be compared with a topic in
+/// another cluster.
 #[derive(Clone, Debug, Default)]
 pub struct TopicRecords(BTreeMap<Vec<u8>, Named>);
 
-/// The records with one name.
+/// The records that share one key, or one value if they have no key.
 #[derive(Clone, Copy, Debug)]
 struct Named {
     count: u64,
-    /// The place of the first among all that were sent.
+    /// The position of the first such record in the overall send order.
     number: u64,
 }
 
@@ -55,19 +57,20 @@ impl Applications {
         TopicRecords(records)
     }
 
-    /// How many records of applications the readers of a topic get.
+    /// Returns the number of application records that are visible to consumers of a topic.
     #[must_use]
     pub fn count(&self, names: &Names, topic: &str) -> u64 {
         self.partitions_of(names, topic).map(|partition| self.stored(partition).count() as u64).sum()
     }
 
-    /// Whether each record of one topic has become one of another: both have the same key, or the same value where they have no key.
+    /// Compares the records in topic `from` with the records in topic `to`. Two records match if they have the same key, or if they
+    /// have no key and the same value.
     #[must_use]
     pub fn compare(&self, names: &Names, from: &str, to: &str) -> Compared {
         self.records(names, from).compare(&self.records(names, to))
     }
 
-    /// The last value of each key of a topic. A key whose last record is a tombstone has none.
+    /// Returns the latest value for each key in a topic. A key is omitted if its latest record is a tombstone.
     #[must_use]
     pub fn contents(&self, names: &Names, topic: &str) -> Contents {
         let mut contents = Contents::new();
@@ -81,7 +84,7 @@ impl Applications {
         contents
     }
 
-    /// How many records of a topic have no key.
+    /// Returns the number of records in a topic that have no key.
     #[must_use]
     pub fn without_key(&self, names: &Names, topic: &str) -> usize {
         let sent = self.partitions_of(names, topic).flat_map(|partition| self.stored(partition));
@@ -90,7 +93,7 @@ impl Applications {
 }
 
 impl TopicRecords {
-    /// As [`Applications::compare`].
+    /// Compares these input records with the given output records, like [`Applications::compare`].
     #[must_use]
     pub fn compare(&self, Self(written): &Self) -> Compared {
         let Self(read) = self;
@@ -116,17 +119,18 @@ fn in_order<'a>(records: impl Iterator<Item = (&'a Vec<u8>, &'a Named)>) -> Vec<
 }
 
 impl Compared {
-    /// Whether each record has become exactly one, or at least one if it `may_repeat`.
+    /// Returns whether each input record produced exactly one output record, or at least one if `may_repeat` is true.
     #[must_use]
     pub fn is_one_each(&self, may_repeat: bool) -> bool {
         self.missing.is_empty() && self.unknown.is_empty() && (may_repeat || self.repeated.is_empty())
     }
 
-    /// What differs, with the first of each kind. `may_repeat`: a second result is no difference.
+    /// Describes each kind of difference and lists the first few affected records. If `may_repeat` is true, duplicate output
+    /// records are not reported.
     #[must_use]
     pub fn differences(&self, may_repeat: bool) -> Vec<String> {
         let repeated = if may_repeat { &[][..] } else { self.repeated.as_slice() };
-        let kinds = [("missing", self.missing.as_slice()), ("there again", repeated), ("of no such record", &self.unknown)];
+        let kinds = [("missing", self.missing.as_slice()), ("duplicated", repeated), ("unexpected", &self.unknown)];
         let named = kinds.into_iter().filter(|(_, records)| !records.is_empty()).map(|(kind, records)| {
             let shown = records.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join(", ");
             let more = if records.len() > NAMED { ", …" } else { "" };

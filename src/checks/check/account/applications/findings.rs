@@ -1,4 +1,4 @@
-//! What came of the applications' records, at the end of a test.
+//! The outcome for the records of external applications at the end of a test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,75 +11,77 @@ use tribunal_model::event::{FaultIndex, TransactionState, is_internal};
 use tribunal_model::ids::{Digest, Offset, PartitionIndex, TopicId, TopicPartition};
 use tribunal_model::time::Duration;
 
-/// What came of the applications.
+/// The results of a test of external applications.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Findings {
-    /// The number of programs that were connected, by their `client.id`.
+    /// The number of distinct `client.id` values that connected.
     pub clients: usize,
-    /// How many of the records that were sent are stored.
+    /// The number of sent records that are stored.
     pub stored: u64,
-    /// How many were acknowledged. With `acks=0` none is.
+    /// The number of acknowledged records. Records sent with `acks=0` are never acknowledged.
     pub written: u64,
-    /// The number of groups with an assignment.
+    /// The number of consumer groups that received an assignment.
     pub groups: usize,
-    /// Acknowledged records that no broker has any more, by partition, with the causes.
+    /// The acknowledged records that no broker has anymore, by partition, with the causes of the loss.
     pub lost: BTreeMap<String, Missing>,
-    /// Records that are stored more often than they were sent, by partition. A record that a producer sends again has its first time.
+    /// The number of records that are stored more often than they were sent, by partition. A producer's retry does not count as
+    /// another send.
     pub doubled: BTreeMap<String, u64>,
-    /// Records that are stored behind one that the same producer has sent later, by partition.
+    /// The number of records that are stored after a record that the same producer sent later, by partition.
     pub disorder: BTreeMap<String, u64>,
-    /// Keys with records in several partitions, by topic. Their records have no order.
+    /// The number of keys that have records in several partitions, by topic. Kafka does not preserve the order of such a key's
+    /// records.
     pub scattered: BTreeMap<String, u64>,
-    /// What groups have still to read, by group and partition.
+    /// The number of unread records, by consumer group and partition.
     pub unread: BTreeMap<(String, String), u64>,
-    /// What is not judged of a group, with the reason.
+    /// The consumer groups that could be checked only in part, each with the reason.
     pub unjudged: BTreeMap<String, &'static str>,
-    /// The longest time from a record to its commit, by group.
+    /// The longest time between a record becoming readable and its offset being committed, by consumer group.
     pub slowest: BTreeMap<String, Duration>,
-    /// Transactions that nobody has ended.
+    /// The IDs of the transactions that are still open.
     pub open: Vec<String>,
-    /// The errors that brokers have answered with, by API.
+    /// The number of error responses from brokers, by API and error.
     pub errors: BTreeMap<(&'static str, &'static str), u64>,
-    /// The longest time from the first attempt to write a record to the answer that ended it, with the time that it waited in its producer
-    /// before, as far as that is known.
+    /// The longest time from the first attempt to write a record to the final response. The time includes any known wait in the
+    /// producer's queue before the first attempt.
     pub longest_wait: Duration,
-    /// The faults that have struck.
+    /// The faults that fired.
     pub struck: BTreeSet<FaultIndex>,
-    /// Those of them that were over before any program had connected.
+    /// The faults that ended before any client connected.
     pub too_early: BTreeSet<FaultIndex>,
 }
 
-/// What fails the test of an application unless it is allowed: a word for it, and a sentence.
+/// A problem that fails an application test unless the user allows it, represented as a keyword and a description.
 pub type Complaint = (&'static str, &'static str);
 
 impl Findings {
-    /// Everything that is wrong, in the order of its weight.
+    /// Returns all problems that were found, starting with the most serious.
     #[must_use]
     pub fn complaints(&self) -> Vec<Complaint> {
         let Self { lost, doubled, disorder, scattered, unread, open, .. } = self;
         let kinds = [
-            (!lost.is_empty(), ("lost", "acknowledged records are lost")),
-            (!doubled.is_empty(), ("doubled", "records are stored twice")),
-            (!disorder.is_empty(), ("disorder", "records are out of order")),
-            (!scattered.is_empty(), ("scattered", "records of one key are in several partitions")),
-            (!unread.is_empty(), ("unread", "records are left unread")),
-            (!open.is_empty(), ("open", "a transaction is left open")),
+            (!lost.is_empty(), ("lost", "acknowledged records were lost")),
+            (!doubled.is_empty(), ("doubled", "records were stored more than once")),
+            (!disorder.is_empty(), ("disorder", "records were stored out of order")),
+            (!scattered.is_empty(), ("scattered", "records with the same key were written to several partitions")),
+            (!unread.is_empty(), ("unread", "records were left unread")),
+            (!open.is_empty(), ("open", "a transaction was left open")),
         ];
         kinds.into_iter().filter(|(is_found, _)| *is_found).map(|(_, complaint)| complaint).collect()
     }
 
-    /// The places of a complaint, such as `orders-0: 3`.
+    /// Returns where a problem occurred and how often, such as `orders-0: 3`.
     #[must_use]
     pub fn details(&self, word: &str) -> Vec<String> {
         let counted = |counts: &BTreeMap<String, u64>| counts.iter().map(|(place, count)| format!("{place}: {count}")).collect();
         match word {
-            "lost" => self.lost.iter().map(|(partition, lost)| format!("{partition}: {}, {}", lost.records, lost.why)).collect(),
+            "lost" => self.lost.iter().map(|(partition, lost)| format!("{partition}: {}, because {}", lost.records, lost.why)).collect(),
             "doubled" => counted(&self.doubled),
             "disorder" => counted(&self.disorder),
             "scattered" => counted(&self.scattered),
             "unread" => {
                 let unread = self.unread.iter();
-                unread.map(|((group, partition), count)| format!("{partition}: {count}, by the group {group}")).collect()
+                unread.map(|((group, partition), count)| format!("{partition}: {count} unread by group {group}")).collect()
             }
             "open" => self.open.clone(),
             _ => Vec::new(),
@@ -88,7 +90,7 @@ impl Findings {
 }
 
 impl Applications {
-    /// What came of it until now. `names`: those of the session, which began before its clients did.
+    /// Returns the results so far. `names` must be the names for the whole session, which began before its clients connected.
     #[must_use]
     pub fn findings(&self, names: &Names) -> Findings {
         let losses = self.checks.losses();
@@ -140,8 +142,8 @@ impl Applications {
         }
     }
 
-    /// Counts what is stored, and what is there more often than it was sent. A record without a key may have its copies in several
-    /// partitions.
+    /// Counts the stored records and the records that are stored more often than they were sent. The duplicates of a record without
+    /// a key may be in different partitions.
     fn count_copies(&self, names: &Names, findings: &mut Findings) {
         let (state, Some(sends)) = (self.checks.state(), self.history()) else { return };
         let mut copies = BTreeMap::<(TopicId, Digest), usize>::new();
@@ -150,7 +152,7 @@ impl Applications {
                 let Some(record) = state.committed(partition, offset) else { continue };
                 let Some(sent) = sends.get(partition.topic, record.digest) else { continue };
                 findings.stored += 1;
-                // What was written again after an aborted transaction is there once for its readers.
+                // A record that was rewritten after an aborted transaction is visible to consumers only once.
                 let copies = copies.entry((partition.topic, record.digest)).or_default();
                 let is_readable = visible(&self.checks, partition, offset..offset.next()).next().is_some();
                 *copies += usize::from(is_readable);
@@ -161,7 +163,7 @@ impl Applications {
         }
     }
 
-    /// The records of applications that readers of a partition get or could get, in order.
+    /// Returns the application records that are or were visible to consumers of a partition, in offset order.
     pub(super) fn stored(&self, partition: TopicPartition) -> impl Iterator<Item = &SentContent> {
         let state = self.checks.state();
         let visible = visible(&self.checks, partition, Offset::ZERO..state.committed_end(partition));

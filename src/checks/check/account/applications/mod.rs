@@ -1,9 +1,8 @@
-//! What applications that are connected over sockets have done to the topics of a cluster: written, lost, stored twice, left unread.
+//! Tracks the records of external applications, which connect over TCP. The tracker reports which records were written, lost,
+//! duplicated or left unread.
 //!
-//! It follows from the events alone. What an application does with the records that it reads can be seen only in what it writes:
-//! [`Applications::compare`].
-//!
-//! Called by: `tribunal test`.
+//! The results are derived from events alone. An application's processing is therefore visible only through the records that the
+//! application writes (see [`Applications::compare`]).
 
 mod compared;
 mod findings;
@@ -27,18 +26,18 @@ pub use compared::{Compared, Contents, TopicRecords};
 pub use findings::{Complaint, Findings};
 use reading::Reading;
 
-/// The events of a cluster, as far as they are about applications.
+/// The state of the external applications, derived from a cluster's events.
 #[derive(Debug)]
 pub struct Applications {
     checks: Checks,
-    /// The programs with their `client.id`s.
+    /// The connected clients and their `client.id` values.
     clients: BTreeMap<ProcessId, String>,
     reading: Reading,
     transactions: BTreeMap<TransactionalId, TransactionState>,
     now: Instant,
     has_ended: bool,
     struck: BTreeSet<FaultIndex>,
-    /// The faults that were over before any program had connected: they have tested nothing.
+    /// The faults that ended before any client connected and therefore tested nothing.
     too_early: BTreeSet<FaultIndex>,
     errors: BTreeMap<(&'static str, &'static str), u64>,
 }
@@ -50,7 +49,7 @@ impl Default for Applications {
 }
 
 impl Applications {
-    /// The same for a run in which the checks decide, too.
+    /// Creates a tracker for a run whose outcome also depends on the checks for the given guarantees.
     #[must_use]
     pub fn judged_by(promises: Promises) -> Self {
         Self::of(Checks::new(promises))
@@ -73,34 +72,34 @@ impl Applications {
 }
 
 impl Applications {
-    /// A program has connected under a new `client.id`.
+    /// Registers a client that connected with a new `client.id`.
     pub fn admit(&mut self, name: &str, client: ProcessId) {
         self.clients.insert(client, name.to_owned());
     }
 
-    /// The command has ended: what strikes from now on tests nothing.
+    /// Records that the command under test has exited. Faults that fire afterward test nothing.
     pub fn end(&mut self) {
         self.has_ended = true;
     }
 
-    /// The checks that judge the run.
+    /// Returns the checks that evaluate the run.
     #[must_use]
     pub fn checks(&self) -> &Checks {
         &self.checks
     }
 
-    /// The results of the checks.
+    /// Returns the results of the checks.
     #[must_use]
     pub fn finish(self) -> Vec<CheckResult> {
         self.checks.finish()
     }
 
-    /// `sender`: the connection through which the record came that the event may tell of.
+    /// Processes an event. If the event concerns a sent record, `sender` is the connection that carried the record.
     pub fn observe(&mut self, event: &Event, sender: ConnectionNumber) {
         self.observe_with(event, sender, None);
     }
 
-    /// The same with a check of your own.
+    /// Like [`Self::observe`], but also passes the event to a custom check.
     pub fn observe_with(&mut self, event: &Event, sender: ConnectionNumber, own: Option<&mut Watched<'_>>) {
         match own {
             Some(own) => own.observe_from(event, sender, &mut self.checks),
@@ -129,7 +128,7 @@ impl Applications {
     fn observe_network(&mut self, event: &Event, fact: &NetworkFact) {
         match fact {
             NetworkFact::MessageSent { to: ProcessId::Client(_), message } if message.is_response => {
-                // The first answer to every new member.
+                // Ignore `MEMBER_ID_REQUIRED`, because every new group member receives it in the first response.
                 if let Some(error) = message.error.filter(|error| *error != ErrorCode::MemberIdRequired) {
                     *self.errors.entry((message.api.text(), error.name())).or_default() += 1;
                 }
@@ -169,7 +168,7 @@ impl Applications {
         self.sends()?.history.as_ref()
     }
 
-    /// The partitions of topics that have not been deleted: a topic that was made again is another one.
+    /// Returns the partitions of all topics that have not been deleted. A recreated topic counts as a different topic.
     fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
         let ledgers = self.checks.state.ledger.data_partitions();
         ledgers.filter(|ledger| !ledger.is_deleted).map(|ledger| ledger.partition)
@@ -180,13 +179,14 @@ impl Applications {
     }
 }
 
-/// The records between two offsets that a careful reader gets: neither markers nor aborted, nor of a transaction that is still open.
+/// Returns the offsets in a range that a `read_committed` consumer can read. The result excludes transaction markers and the
+/// records of aborted or open transactions.
 fn readable(checks: &Checks, partition: TopicPartition, offsets: std::ops::Range<Offset>) -> impl Iterator<Item = Offset> {
     let ledger = checks.state.ledger.partition(partition);
     visible(checks, partition, offsets).filter(move |offset| ledger.is_some_and(|ledger| ledger.is_readable(*offset)))
 }
 
-/// The same with those that retention or a cleaner has removed since: they were there.
+/// Like [`readable`], but includes records that retention or compaction has since removed.
 fn visible(checks: &Checks, partition: TopicPartition, offsets: std::ops::Range<Offset>) -> impl Iterator<Item = Offset> {
     let ledger = checks.state.ledger.partition(partition);
     let is_visible = move |offset: &Offset| {

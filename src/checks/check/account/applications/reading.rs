@@ -1,7 +1,8 @@
-//! How far groups have read, and how long records waited until the groups that read them had committed them.
+//! Tracks how far each consumer group has read and how long records waited before the group committed them.
 //!
-//! Invariant: a group is judged by what its settings promise it. One that begins at the end of its partitions (`auto.offset.reset=latest`)
-//! has left nothing unread before its first commit, and one that chooses its partitions by itself (`assign`) leaves out what it likes.
+//! Invariant: a group is evaluated only against what its settings guarantee. If a group starts at the end of its partitions
+//! (`auto.offset.reset=latest`), records before its first commit do not count as unread. If a group assigns partitions manually
+//! (`assign`), it may skip any records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,25 +13,25 @@ use tribunal_model::time::{Duration, Instant};
 #[derive(Debug, Default)]
 pub(super) struct Reading {
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
-    /// The partitions that each group ever had.
+    /// All partitions that were ever assigned to each group.
     assigned: BTreeMap<GroupId, BTreeSet<TopicPartition>>,
-    /// When the end of each partition reached which offset.
+    /// The times at which each partition's high watermark reached each offset.
     ends: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
-    /// Since when each group has partitions. What was there before has not waited for it.
+    /// The time of each group's first assignment. The wait of a record that was written earlier starts at this time.
     began: BTreeMap<GroupId, Instant>,
     longest: BTreeMap<GroupId, Duration>,
-    /// The groups that a `client.id` has joined.
+    /// The groups that each `client.id` has joined.
     groups_of: BTreeMap<String, BTreeSet<GroupId>>,
-    /// Which client has read which partition.
+    /// The partitions that each client has fetched from.
     fetched: BTreeSet<(ProcessId, TopicPartition)>,
-    /// The groups that began behind records, without a commit that says so.
+    /// The groups that skipped existing records when they started reading without a committed offset.
     live: BTreeSet<GroupId>,
 }
 
 impl Reading {
     pub(super) fn end_reached(&mut self, partition: TopicPartition, end: Offset, at: Instant) {
         let ends = self.ends.entry(partition).or_default();
-        // A new leader may begin below the end that the one before has told.
+        // A new leader's high watermark may start below the high watermark that the previous leader reported.
         if ends.last().is_none_or(|(last, _)| *last < end) {
             ends.push((end, at));
         }
@@ -45,7 +46,7 @@ impl Reading {
         self.began.entry(group.clone()).or_insert(at);
     }
 
-    /// A client reads a partition. `skips_records`: there are records before the offset.
+    /// Records a client's fetch from a partition. `skips_records` returns whether any records precede the fetch offset.
     pub(super) fn fetched(
         &mut self,
         (client, name): (ProcessId, &str),
@@ -67,7 +68,7 @@ impl Reading {
         self.committed.get(&(group.clone(), partition)).copied()
     }
 
-    /// A group has committed an offset. `oldest`: the first record before it that it had not committed.
+    /// Records a group's offset commit. `oldest` is the offset of the first record that this commit newly covers.
     pub(super) fn committed(
         &mut self,
         group: &GroupId,
@@ -84,7 +85,7 @@ impl Reading {
         }
     }
 
-    /// How long a record has waited for a group until a time. `None`: the group has no members.
+    /// Returns how long a record had been waiting for a group at time `at`, or `None` if the group has never had an assignment.
     pub(super) fn waited(&self, group: &GroupId, partition: TopicPartition, record: Offset, at: Instant) -> Option<Duration> {
         let began = self.began.get(group)?;
         let ends = self.ends.get(&partition).map_or(&[][..], Vec::as_slice);
@@ -92,26 +93,26 @@ impl Reading {
         Some(at.since(stored.max(*began)))
     }
 
-    /// The longest time from a record to its commit, for each group that has committed any.
+    /// Returns the longest time between a record and its commit, for each group that has committed a record.
     pub(super) fn longest(&self) -> impl Iterator<Item = (&GroupId, Duration)> {
         self.longest.iter().map(|(group, longest)| (group, *longest))
     }
 
-    /// The groups with members.
+    /// Returns the groups that have had an assignment, together with their partitions.
     pub(super) fn groups(&self) -> impl Iterator<Item = (&GroupId, &BTreeSet<TopicPartition>)> {
         self.assigned.iter()
     }
 
-    /// From where on a group has to have read a partition; `None`: nobody knows where it began.
+    /// Returns the offset from which a group still has to read a partition, or `None` if the group's starting offset is unknown.
     pub(super) fn from(&self, group: &GroupId, partition: TopicPartition) -> Option<Offset> {
         self.committed_before(group, partition).or_else(|| (!self.live.contains(group)).then_some(Offset::ZERO))
     }
 
-    /// The groups of which something is not judged, each with the reason.
+    /// Returns the groups that can be checked only in part, each with the reason.
     pub(super) fn unjudged(&self) -> BTreeMap<String, &'static str> {
-        let live = self.live.iter().map(|group| (group, "it began at the end: what was there before its first commit"));
+        let live = self.live.iter().map(|group| (group, "records before its first commit, because it started at the end of the log"));
         let alone = self.committed.keys().filter(|(group, _)| !self.assigned.contains_key(group));
-        let alone = alone.map(|(group, _)| (group, "it chose its partitions by itself (assign): what it left unread"));
+        let alone = alone.map(|(group, _)| (group, "unread records, because it assigned its partitions manually (assign)"));
         live.chain(alone).map(|(group, why)| (group.to_string(), why)).collect()
     }
 }
