@@ -1,26 +1,28 @@
-//! The scenarios that are part of the program, so that `run 06-lost-ack` works in any directory.
+//! The scenarios that are built into the program, so that `tribunal run 06-lost-ack` works in any directory.
 
 use super::error::ScenarioError;
 use crate::event::RunFacts;
 use crate::scenario::format::canonical::run_text;
 use crate::scenario::parts::model::Scenario;
 
-// The lists: the build makes them from the folders of `scenarios`.
+// The build script generates these lists from the subdirectories of `scenarios`.
 include!(concat!(env!("OUT_DIR"), "/stories.rs"));
 
-/// The embedded scenarios without the museum, each as name and text.
+/// Returns the name and the text of each built-in scenario, excluding the museum.
 pub fn stories() -> impl Iterator<Item = (&'static str, &'static str)> {
     [LESSONS, USE_CASES, CHAOS].into_iter().flatten().copied()
 }
 
-/// Finds an embedded scenario by `06-lost-ack`, `lost-ack`, `06` or `6`, in the museum also by `r1`, and a fault of Apache Kafka by
-/// `found/sixth-first` or `sixth-first`. Returns the full name and the text.
+/// Looks up a built-in scenario and returns its full name and its text.
+///
+/// A lesson can be named as `06-lost-ack`, `lost-ack`, `06` or `6`, and a museum exhibit also by its number, such as `r1`. A bug
+/// found in Apache Kafka can be named as `found/sixth-first` or `sixth-first`.
 #[must_use]
 pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
     if name.contains('/') {
         return BOOK.iter().chain(FOUND).copied().find(|(full, _)| *full == name.trim_end_matches(".toml"));
     }
-    // A full name is a number, `-` and the bare name, so what remains without the bare name is the number.
+    // A full name consists of a number, `-` and the bare name, so removing the bare name leaves the number.
     let is_number = !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit());
     let of_chapter = if is_number { format!("{name:0>2}-") } else { format!("{name}-") };
     let is_meant = |full: &str| full == name || bare(full) == name || full.strip_suffix(bare(full)) == Some(&of_chapter);
@@ -28,13 +30,13 @@ pub fn embedded(name: &str) -> Option<(&'static str, &'static str)> {
     story.or_else(|| FOUND.iter().copied().find(|(full, _)| full.strip_prefix("found/") == Some(name)))
 }
 
-/// The number of a scenario of the museum, such as `r1`.
+/// Returns the number of a museum exhibit, such as `r1`.
 fn number(full: &str) -> Option<&str> {
     let (number, _) = full.split_once('-')?;
     MUSEUM.iter().any(|(exhibit, _)| *exhibit == full).then_some(number)
 }
 
-/// A name without the number in front of it.
+/// Removes the leading number from a name.
 fn bare(name: &str) -> &str {
     match name.split_once('-') {
         Some((number, rest)) if number.chars().all(|digit| digit.is_ascii_digit()) => rest,
@@ -43,13 +45,14 @@ fn bare(name: &str) -> &str {
 }
 
 impl Scenario {
-    /// Reads an embedded scenario; `None` when there is none of that name. Errors: the first mistake in it.
+    /// Parses the built-in scenario `name`. Returns `None` if no such scenario exists, and an error if the scenario is invalid.
     pub fn embedded(name: &str) -> Option<Result<Self, ScenarioError>> {
         embedded(name).map(|(full, text)| Self::read(text, &format!("{full}.toml")))
     }
 
-    /// Reads the scenario of a recorded run. A trace has no guide; that of an embedded scenario is found again. Errors: the first
-    /// mistake.
+    /// Parses the scenario of a recorded run. A trace does not contain the guide, but the guide of a built-in scenario is restored.
+    ///
+    /// Returns an error if the scenario is invalid.
     pub fn of_run(run: &RunFacts) -> Result<Self, ScenarioError> {
         let known = embedded(&run.scenario).filter(|(_, text)| run_text(text) == run.text);
         let (name, text) = known.unwrap_or((&run.scenario, &run.text));
@@ -94,7 +97,7 @@ mod tests {
     fn every_scenario_of_the_book_is_found_by_its_path() {
         for entry in std::fs::read_dir("book/scenarios").expect("a folder of ours") {
             let path = entry.expect("a file").path().display().to_string();
-            // A history is no scenario.
+            // Files ending in `.edn` are histories, not scenarios.
             assert!(embedded(&path).is_some() || path.ends_with(".edn"), "{path} is not built in");
         }
     }

@@ -1,28 +1,28 @@
-//! The error type of the scenario reader: what is wrong, where, and what to do about it.
+//! The error type of the scenario parser, which reports what is wrong, where it is and how to fix it.
 
 use std::fmt;
 use std::ops::Range;
 
-/// A mistake in a scenario or in a command line option that changes one.
+/// An error in a scenario or in a command-line option that modifies a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioError {
-    /// The file, or `--set`, `--fault`, `--choose`.
+    /// The file name, or the option (`--set`, `--fault` or `--choose`) that contains the error.
     pub file: String,
-    /// The line, from 1.
+    /// The one-based line number.
     pub line: u32,
-    /// The column in characters, from 1.
+    /// The one-based column number, counted in characters.
     pub column: u32,
-    /// The wrong part of `source_text` in bytes; the end is excluded.
+    /// The byte range of the error in `source_text`. The end is exclusive.
     pub span: (usize, usize),
     pub message: String,
-    /// What to do about it.
+    /// A suggestion for fixing the error.
     pub help: Option<String>,
-    /// Empty when no text could be read.
+    /// The text that contains the error, or an empty string if no text could be read.
     pub source_text: String,
 }
 
 impl ScenarioError {
-    /// A mistake that has no place in a text.
+    /// Creates an error that has no source location.
     pub(super) fn without_text(file: &str, message: String) -> Self {
         Self { file: file.to_owned(), line: 1, column: 1, span: (0, 0), message, help: None, source_text: String::new() }
     }
@@ -50,18 +50,18 @@ impl std::error::Error for ScenarioError {}
 
 pub(super) type Read<T> = Result<T, ScenarioError>;
 
-/// A text that is being read.
+/// A text that is being parsed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SourceText<'a> {
-    /// The name of the text in messages.
+    /// The name of the text in error messages.
     pub file: &'a str,
-    /// The part that the user wrote.
+    /// The text that the user wrote.
     pub text: &'a str,
-    /// The number of bytes before `text` in what is parsed.
+    /// The number of bytes that precede `text` in the parser's input.
     pub shift: usize,
 }
 
-/// The lines of places that come in the order of the text. Each byte is looked at once, however many places there are.
+/// Computes line numbers for spans that arrive in source order. Each byte is scanned only once, regardless of the number of spans.
 #[derive(Debug, Default)]
 pub(super) struct LineCounter {
     at: usize,
@@ -88,7 +88,7 @@ impl<'a> SourceText<'a> {
         Self { file, text, shift: 0 }
     }
 
-    /// `span` in the text, at the boundaries of characters.
+    /// Converts `span` to a range in `text` that starts and ends at character boundaries.
     fn range(self, span: &Range<usize>) -> (usize, usize) {
         let inside = |at: usize| {
             let mut at = at.saturating_sub(self.shift).min(self.text.len());

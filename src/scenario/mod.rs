@@ -1,17 +1,18 @@
-//! Scenarios: what a run is made of. A strict reader makes them from TOML, a builder from code.
+//! Scenarios, which describe the cluster, the clients and the faults of a run. A scenario is either parsed from TOML or built in
+//! code.
 //!
-//! [`Scenario::read`] turns a text into a [`Scenario`] with all defaults filled in, or into the first [`ScenarioError`] with its place
-//! and a suggestion. `book/src/scenario-format.md` describes the format by example.
+//! [`Scenario::read`] parses a text into a [`Scenario`] with all defaults filled in. The parser is strict, and reports the first
+//! problem as a [`ScenarioError`] with a location and a suggestion. `book/src/scenario-format.md` describes the format by example.
 //!
-//! | folder | content |
+//! | module | content |
 //! |---|---|
-//! | `format` | all keys with the shapes of their values: the reader refuses any other, and [`schema`] makes the JSON Schema from them |
-//! | `reader` | reads the parts in order, one file for each table; `scope` has the names that they may refer to |
-//! | `parts` | the result as values, and what the checks may demand of it |
-//! | `changes` | `--set`, `--add` and the settings of rules |
-//! | `code` | the builder |
+//! | `format` | Defines every key and the shape of its value. The parser rejects other keys, and [`schema`] generates the JSON Schema. |
+//! | `reader` | Parses the tables in order, with one file per table. `scope` holds the names that the tables can refer to. |
+//! | `parts` | Contains the parsed data types, and derives the guarantees that the checks enforce. |
+//! | `changes` | Applies `--set`, `--fault`, `--choose` and the settings of variants. |
+//! | `code` | Contains the builder. |
 //!
-//! Not modelled: clients of another release than the cluster's.
+//! Clients always use the same Kafka release as the cluster. Mixed releases are not modeled.
 
 mod changes;
 mod code;
@@ -57,12 +58,12 @@ pub(crate) use reader::read::{BYTES_MAX, DURATION_MAX};
 pub use reader::security::is_user_name;
 pub use reader::swarm::LeftOut;
 
-/// The old name of [`ClientAction`].
+/// The former name of [`ClientAction`].
 #[deprecated(note = "renamed to `ClientAction`")]
 pub type Doing = ClientAction;
-/// The old name of [`DiskSpec`].
+/// The former name of [`DiskSpec`].
 #[deprecated(note = "renamed to `DiskSpec`")]
 pub type DiskLaw = DiskSpec;
-/// The old name of [`NetworkSpec`].
+/// The former name of [`NetworkSpec`].
 #[deprecated(note = "renamed to `NetworkSpec`")]
 pub type NetworkLaw = NetworkSpec;

@@ -1,4 +1,5 @@
-//! Additions of the command line to a scenario. They are written into its text, so that the text alone repeats the run.
+//! Applies command-line additions to a scenario. Each addition is written into the scenario's text, so that the text alone
+//! reproduces the run.
 
 use std::fmt::Write as _;
 
@@ -15,8 +16,10 @@ use crate::scenario::reader::read::read_with;
 use crate::scenario::reader::scope::NamesInScope;
 
 impl Scenario {
-    /// The scenario with another fault at its end. `text` has the keys of a `[[faults]]` table on one line:
-    /// `at = "1.2s", crash = "leader(orders-0)"`. Errors: a mistake that points into `text`.
+    /// Returns a copy of the scenario with one more fault. `text` contains the keys of a `[[faults]]` table on one line, such as
+    /// `at = "1.2s", crash = "leader(orders-0)"`.
+    ///
+    /// Returns an error that points into `text` if the fault is invalid.
     pub fn with_fault(&self, text: &str) -> Result<Self, ScenarioError> {
         let inline = format!("{{{text}}}");
         let source = SourceText { file: "--fault", text, shift: 1 };
@@ -25,20 +28,22 @@ impl Scenario {
         fault(&item.table(&FAULT)?, &NamesInScope::of(self))?;
         let mut block = String::from("[[faults]]\n");
         for entry in item.entries()? {
-            // Copied from the text: written anew, a value could have another form and the run another hash.
+            // Copy the value verbatim. Reformatting it could change its spelling, and therefore the hash of the run.
             let written = inline.get(entry.item.span.clone()).unwrap_or_default();
-            writeln!(block, "{} = {written}", entry.item.key).expect("a String takes every text");
+            writeln!(block, "{} = {written}", entry.item.key).expect("writing to a String cannot fail");
         }
         self.with_block("faults", &block)
     }
 
-    /// The scenario with another pinned choice in the form of `--choose`. Errors: a mistake that points into `text`.
+    /// Returns a copy of the scenario with one more pinned choice, written in the syntax of `--choose`.
+    ///
+    /// Returns an error that points into `text` if the choice is invalid.
     pub fn with_pin(&self, text: &str) -> Result<Self, ScenarioError> {
         let pin = self.pin(text)?;
         self.with_block("choices", &format!("[[choices]]\npin = \"{}\"\n", self.pin_text(&pin)))
     }
 
-    /// The scenario with another value of `luck`.
+    /// Returns a copy of the scenario with a different value for `randomness`.
     pub fn with_randomness(&self, luck: Luck) -> Result<Self, ScenarioError> {
         self.with_general("randomness", if luck == Luck::Seeded { "\"seeded\"" } else { "\"none\"" })
     }
@@ -49,13 +54,15 @@ impl Scenario {
         self.with_randomness(luck)
     }
 
-    /// The scenario with another seed.
+    /// Returns a copy of the scenario with a different seed.
     pub fn with_seed(&self, seed: u64) -> Result<Self, ScenarioError> {
         self.with_general("seed", &format!("{seed:#x}"))
     }
 
-    /// The scenario with its settings in its text, so that the text alone repeats the run. A key of Kafka has its place in a `config`
-    /// table, which may not be there or be shared. A setting of `[[vary]]` has the form of an option, and with one value it is always that.
+    /// Returns a copy of the scenario with its settings written into its text, so that the text alone reproduces the run.
+    ///
+    /// Each setting becomes a `[[vary]]` entry with a single value, because `[[vary]]` uses the same syntax as `--set`. A Kafka key
+    /// would otherwise belong in a `config` table, which may be missing or shared.
     pub fn with_settings_in_text(&self) -> Result<Self, ScenarioError> {
         let mut scenario = Self { settings: Vec::new(), ..self.clone() };
         for (index, (key, value)) in self.settings.iter().enumerate() {
@@ -68,7 +75,7 @@ impl Scenario {
         Ok(scenario)
     }
 
-    /// The scenario with another value of a general setting, as TOML.
+    /// Returns a copy of the scenario with a top-level key set to `value`, which is written in TOML.
     fn with_general(&self, key: &str, value: &str) -> Result<Self, ScenarioError> {
         let source = SourceText::new(&self.file, &self.text);
         let document = parse(source)?;
@@ -76,7 +83,7 @@ impl Scenario {
         let mut text = self.text.clone();
         match root.get(key) {
             Some(item) => text.replace_range(item.span, value),
-            // At the start, since after the header of a table the key would belong to that table.
+            // Insert the key at the start, because a key that follows a table header belongs to that table.
             None => text.insert_str(0, &format!("{key} = {value}\n")),
         }
         read_with(&text, &self.file, &self.settings)
@@ -85,8 +92,9 @@ impl Scenario {
     fn with_block(&self, list: &str, block: &str) -> Result<Self, ScenarioError> {
         let line = if self.text.ends_with('\n') { "" } else { "\n" };
         let text = format!("{}{line}\n{block}", self.text);
-        // The text was valid TOML before, so a syntax error means that the block follows `faults = [ … ]`, which TOML rejects.
-        let help = || format!("to add an entry, write the list as [[{list}]] tables");
+        // The text was valid TOML before. A syntax error therefore means that the file uses an inline list such as
+        // `faults = [ … ]`, which TOML does not allow to be extended.
+        let help = || format!("to add an entry, rewrite the inline list as [[{list}]] tables");
         parse(SourceText::new(&self.file, &text)).map_err(|error| error.help(help()))?;
         read_with(&text, &self.file, &self.settings)
     }

@@ -1,4 +1,4 @@
-//! Changes of a scenario from outside of its file: `--set`, `--add`, and the settings of its rules.
+//! Changes that are applied on top of a scenario file: `--set`, `--fault`, `--choose` and the settings of the scenario's variants.
 
 pub(super) mod add;
 pub(super) mod overlay;

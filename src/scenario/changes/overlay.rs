@@ -1,6 +1,7 @@
-//! Settings that override keys of the format: `--set consumer.c1.start=2s`, `--set consumer.c1.processing.writes.above=90`.
+//! Settings that override keys of the scenario format, such as `--set consumer.c1.start=2s` or
+//! `--set consumer.c1.processing.writes.above=90`.
 //!
-//! Invariant: a setting is accepted if and only if the same value in the file is, since the same code reads both.
+//! Invariant: a value is valid in a setting if and only if it is valid in the file, because the same code parses both.
 
 use std::borrow::Cow;
 
@@ -17,13 +18,13 @@ use crate::time::Duration;
 pub(in crate::scenario) struct TableOverlay<'t, 'a> {
     spec: &'static TableSpec,
     table: Option<&'t ReadTable<'a>>,
-    /// The prefix of its keys in settings: `processing.`.
+    /// The prefix of the table's keys in settings, such as `processing.`.
     prefix: &'static str,
     settings: &'t [Given<'t>],
 }
 
 impl<'t, 'a> TableOverlay<'t, 'a> {
-    /// Errors: a setting for an unknown key, or for a key whose value is a table.
+    /// Creates an overlay. Returns an error if a setting names an unknown key or a key whose value is a table.
     pub(in crate::scenario) fn new(
         spec: &'static TableSpec,
         table: Option<&'t ReadTable<'a>>,
@@ -48,13 +49,13 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 
     fn is_a_table(&self, given: &Given<'_>, shape: Shape) -> ScenarioError {
-        let wrong = given.bad_key(format!("`{}` is a table, so set its keys one by one", given.key));
+        let wrong = given.bad_key(format!("`{}` is a table, so its keys must be set individually", given.key));
         match shape {
             Shape::Table(spec) => {
                 let inner: Vec<_> = spec.keys.iter().filter(|key| is_settable(key.shape)).collect();
                 wrong.help(inner.iter().map(|key| format!("`{}.{}`", given.key, key.name)).collect::<Vec<_>>().join(", "))
             }
-            _ => wrong.help(format!("write Kafka's keys without it: `{}KEY`", self.prefix)),
+            _ => wrong.help(format!("omit the table name when setting a Kafka key, as in `{}KEY`", self.prefix)),
         }
     }
 
@@ -64,14 +65,14 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
 
     fn settable_text(&self) -> String {
         let names: Vec<_> = self.settable().map(|name| format!("`{}{name}`", self.prefix)).collect();
-        format!("settings are {}", names.join(", "))
+        format!("the available settings are {}", names.join(", "))
     }
 
-    /// The value of a key: that of the last setting, else that of the table.
+    /// Returns the value of `key` from the last setting that overrides it, or otherwise from the table.
     pub(in crate::scenario) fn get<T>(&self, key: &str, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<Option<T>> {
-        // Also if a setting overrides it: `ReadTable::close` asserts that every key is used.
+        // Read the key even if a setting overrides it, because `ReadTable::close` asserts that every key was read.
         let written = self.table.and_then(|table| table.get(key));
-        let spec = self.spec.keys.iter().find(|spec| spec.name == key).expect("only keys of the specification are used");
+        let spec = self.spec.keys.iter().find(|spec| spec.name == key).expect("the key is in the table's specification");
         let is_set = |given: &&Given<'_>| given.key.strip_prefix(self.prefix).is_some_and(|name| spec.is_named(name));
         match self.settings.iter().rev().find(is_set) {
             Some(given) => as_written(given, spec.shape, read).map(Some),
@@ -84,21 +85,22 @@ impl<'t, 'a> TableOverlay<'t, 'a> {
     }
 }
 
-/// Which keys of a client or a topic may be settings: some of the format's keys, the keys of one inner table, and Kafka's keys.
-/// Names, topics and groups are not among them: with another one it would be another scenario.
+/// Describes which keys of a client or a topic can be overridden by settings. These are selected scenario keys, the keys of one
+/// nested table, and Kafka's configuration keys. Names, topics and groups are excluded, because changing them would produce a
+/// different scenario.
 pub(in crate::scenario) struct Settable {
-    /// The first part of a setting's key.
+    /// The first component of a setting's key, such as `producer`.
     pub word: &'static str,
     pub spec: &'static TableSpec,
-    /// The keys of `spec` that may be set.
+    /// The keys of `spec` that can be overridden.
     pub own: &'static [&'static str],
-    /// The inner table whose keys may be set.
+    /// The nested table whose keys can be overridden.
     pub within: Option<&'static str>,
-    /// The keys of `spec` that must be set by the name of an equivalent key of Kafka.
+    /// The keys of `spec` that must be set through an equivalent Kafka key, each paired with that Kafka key.
     pub kafkas: &'static [(&'static str, &'static str)],
 }
 
-/// The settings of a client or a topic by kind of key.
+/// The settings of a client or a topic, grouped by the kind of key.
 pub(in crate::scenario) struct SortedSettings<'a> {
     pub own: Vec<Given<'a>>,
     pub within: Vec<Given<'a>>,
@@ -106,7 +108,7 @@ pub(in crate::scenario) struct SortedSettings<'a> {
 }
 
 impl Settable {
-    /// Errors: a key of `spec` that may not be set.
+    /// Groups the settings by the kind of key. Returns an error if a setting names a key of `spec` that cannot be overridden.
     pub(in crate::scenario) fn sort<'a>(&self, settings: Vec<Given<'a>>) -> Read<SortedSettings<'a>> {
         let is_within = |given: &Given<'_>| {
             let table = given.key.split_once('.').map(|(table, _)| table);
@@ -118,9 +120,9 @@ impl Settable {
         Ok(SortedSettings { own, within, kafkas })
     }
 
-    /// Whether a setting is for a key of `spec` and not for one of Kafka's.
+    /// Returns whether a setting refers to a key of `spec` rather than to a Kafka key.
     fn is_own(&self, given: &Given<'_>) -> bool {
-        // In the file Kafka's keys are in `config`, in settings they are not. `check` says so.
+        // Kafka keys are nested under `config` in the file, but not in settings. `check` reports the extra prefix.
         let key = given.key.strip_prefix("config.").map_or(given.key.as_str(), |_| "config");
         self.spec.keys.iter().any(|own| own.name == key)
     }
@@ -137,10 +139,10 @@ impl Settable {
             let wrong = given.bad_key(format!("`{key}` cannot be changed by a setting"));
             let own = self.own.iter().map(|key| format!("`{key}`"));
             let own: Vec<_> = own.chain(self.within.map(|within| format!("`{within}.KEY`"))).collect();
-            return Err(wrong.help(format!("settings of a {} are {} and Kafka's keys", self.word, own.join(", "))));
+            return Err(wrong.help(format!("the available settings for a {} are {} and Kafka's configuration keys", self.word, own.join(", "))));
         };
-        let wrong = given.bad_key(format!("`{key}` has another name in settings"));
-        Err(wrong.help(format!("write `{}.NAME.{instead}`", self.word)))
+        let wrong = given.bad_key(format!("`{key}` has a different name when used as a setting"));
+        Err(wrong.help(format!("use `{}.NAME.{instead}`", self.word)))
     }
 }
 
@@ -148,8 +150,8 @@ fn is_settable(shape: Shape) -> bool {
     !matches!(shape, Shape::Table(_) | Shape::Tables(_) | Shape::Config(_) | Shape::Settings | Shape::Counts | Shape::Times)
 }
 
-/// Reads the value of a setting like an item of the file. Strings have no quotes in a setting, so the value is a string unless the
-/// shape needs another type.
+/// Parses the value of a setting as if it appeared in the file. Strings are unquoted in settings, so the value is treated as a
+/// string unless `shape` requires another type.
 fn as_written<T>(given: &Given<'_>, shape: Shape, read: impl FnOnce(&KeyItem<'_>) -> Read<T>) -> Read<T> {
     let text = DeValue::String(Cow::Borrowed(given.value.as_str()));
     let parsed = DeValue::parse(&given.value).ok().map(toml::Spanned::into_inner);

@@ -1,5 +1,5 @@
-//! Settings that override the text of a scenario (`--set`, and `set` in a rule block), and `config` tables with Kafka's keys. Both
-//! are checked in the same way.
+//! Parses the settings that override a scenario's text (`--set`, and `set` in `[[rules]]`), and the `config` tables that contain
+//! Kafka keys. Both are validated in the same way.
 
 use std::ops::Range;
 
@@ -12,11 +12,11 @@ use crate::scenario::format::security_tables::USER;
 use crate::scenario::format::tables::VARIANTS;
 use crate::scenario::reader::client_names::COUNT_MAX;
 
-/// A key and its value with their places.
+/// A key and its value, with their source locations.
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct Given<'a> {
     pub source: SourceText<'a>,
-    /// Kafka's key, or the whole key of a setting.
+    /// The Kafka key, or the full key of a setting.
     pub key: String,
     pub value: String,
     pub key_span: Range<usize>,
@@ -30,7 +30,7 @@ impl<'a> Given<'a> {
         Ok(Self { source: item.source, key: item.key.to_owned(), value, key_span, value_span: item.span })
     }
 
-    /// A key and a value that are part of a string.
+    /// Creates a key-value pair that was written inside the string `item`.
     pub(in crate::scenario) fn within(item: &KeyItem<'a>, key: &str, value: &str) -> Self {
         let (key_span, value_span) = (item.span.clone(), item.span.clone());
         Self { source: item.source, key: key.to_owned(), value: value.to_owned(), key_span, value_span }
@@ -48,27 +48,27 @@ impl<'a> Given<'a> {
         self.source.mistake(&self.value_span, message)
     }
 
-    /// The same value under another key.
+    /// Returns a copy with a different key.
     pub(in crate::scenario) fn named(&self, key: &str) -> Self {
         Self { key: key.to_owned(), ..self.clone() }
     }
 }
 
-/// The value of a setting as Kafka reads it.
+/// Converts a TOML value to the string that Kafka would parse.
 pub(in crate::scenario) fn value(item: &KeyItem<'_>) -> Read<String> {
     Ok(match item.value {
         DeValue::String(text) => text.to_string(),
         DeValue::Boolean(truth) => truth.to_string(),
         DeValue::Float(number) => number.as_str().to_owned(),
-        // TOML has numbers such as 0x10 and 1_000, which Kafka does not read.
+        // Normalize TOML integers such as 0x10 and 1_000, which Kafka cannot parse.
         DeValue::Integer(_) => item.whole(i64::MIN, i64::MAX)?.to_string(),
         DeValue::Datetime(_) | DeValue::Array(_) | DeValue::Table(_) => {
-            return Err(item.bad(format!("`{}` must be a string, a number, true or false, not {}", item.key, item.kind())));
+            return Err(item.bad(format!("`{}` must be a string, a number or a boolean, not {}", item.key, item.kind())));
         }
     })
 }
 
-/// The settings, each with the part of the scenario that it changes.
+/// A list of settings, each paired with the part of the scenario that it changes.
 #[derive(Clone, Debug, Default)]
 pub(in crate::scenario) struct Settings<'a> {
     all: Vec<(SettingPart, Given<'a>)>,
@@ -78,12 +78,12 @@ pub(in crate::scenario) struct Settings<'a> {
 enum SettingPart {
     Variant,
     Config(Owner, String),
-    /// `user` or `certificate`, and which one.
+    /// The word `user` or `certificate`, and the name of the user or certificate holder.
     Security(&'static str, String),
 }
 
 impl<'a> Settings<'a> {
-    /// Errors: a key that belongs to no part of the scenario.
+    /// Assigns each setting to a part of the scenario. Returns an error if a key does not belong to any part.
     pub(in crate::scenario) fn new(given: &[Given<'a>], root: &ReadTable<'a>) -> Read<Self> {
         let owners = [(Owner::Topic, "topics", "name"), (Owner::Producer, "producers", "id"), (Owner::Consumer, "consumers", "id")];
         let named = owners.map(|(owner, list, key)| (owner, names(root, list, key)));
@@ -98,27 +98,28 @@ impl<'a> Settings<'a> {
         self.all.is_empty()
     }
 
-    /// The settings of one configuration; `name` is empty for that of the servers.
+    /// Returns the settings for one configuration. `name` is empty for the server configuration.
     pub(in crate::scenario) fn of(&self, owner: Owner, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Config(owner, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
     }
 
-    /// The settings of one `user` or `certificate`.
+    /// Returns the settings for one `user` or `certificate`.
     pub(in crate::scenario) fn of_security(&self, word: &'static str, name: &str) -> Vec<Given<'a>> {
         let part = SettingPart::Security(word, name.to_owned());
         self.all.iter().filter(|(whose, _)| *whose == part).map(|(_, given)| given.clone()).collect()
     }
 
-    /// The last setting of a variant.
+    /// Returns the last setting for the behavior variant `name`.
     pub(in crate::scenario) fn variant(&self, name: &str) -> Option<&Given<'a>> {
         self.all.iter().rev().find(|(part, given)| *part == SettingPart::Variant && given.key == name).map(|(_, given)| given)
     }
 }
 
-/// The names under `key` in the tables of a list, and the names of all clients of tables with a `count`.
+/// Returns the value of `key` in each table of `list`. For a table with a `count`, the result also includes the name of each
+/// client.
 fn names(root: &ReadTable<'_>, list: &str, key: &str) -> Vec<String> {
-    // Mistakes in these tables are reported when the tables themselves are read.
+    // Errors in these tables are reported later, when the tables are parsed.
     let tables = root.get(list).and_then(|item| item.items().ok()).unwrap_or_default();
     let mut names = Vec::new();
     for table in tables {
@@ -140,7 +141,7 @@ pub fn current_setting_name(setting: &str) -> String {
     renamed.map_or_else(|| setting.to_owned(), |(user, key)| format!("{user}.{key}"))
 }
 
-/// `user.NAME.KEY` or `certificate.OF.KEY`; `None` for other settings.
+/// Resolves a setting of the form `user.NAME.KEY` or `certificate.OF.KEY`. Returns `None` for any other setting.
 fn security_part_of<'a>(given: &Given<'a>, root: &ReadTable<'a>) -> Option<Read<(SettingPart, Given<'a>)>> {
     let (word, rest) = given.key.split_once('.')?;
     let (word, list, key) =
@@ -151,7 +152,7 @@ fn security_part_of<'a>(given: &Given<'a>, root: &ReadTable<'a>) -> Option<Read<
         return Some(Ok((SettingPart::Security(word, name.to_owned()), given.named(inner))));
     }
     let help = nearest(name, known.iter().map(String::as_str)).map(|near| format!("did you mean `{near}`?"));
-    Some(Err(given.bad_key(format!("[[{list}]] has no `{name}`")).help(help.unwrap_or_else(|| format!("write {word}.NAME.KEY")))))
+    Some(Err(given.bad_key(format!("[[{list}]] has no entry for `{name}`")).help(help.unwrap_or_else(|| format!("expected {word}.NAME.KEY")))))
 }
 
 fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(SettingPart, Given<'a>)> {
@@ -160,21 +161,21 @@ fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(Se
     }
     for (owner, names) in named {
         let Some(rest) = given.key.strip_prefix(owner.word()).and_then(|rest| rest.strip_prefix('.')) else { continue };
-        // Names of topics may contain dots, so the longest name that matches is meant.
+        // Topic names may contain dots, so the longest matching name wins.
         let fitting = names.iter().filter(|name| rest.strip_prefix(name.as_str()).is_some_and(|key| key.starts_with('.')));
         if let Some(name) = fitting.max_by_key(|name| name.len()) {
             let key = rest.get(name.len() + 1..).unwrap_or_default();
             return Ok((SettingPart::Config(*owner, (*name).to_owned()), given.named(key)));
         }
         let name = rest.split('.').next().unwrap_or_default();
-        // `producer.id.expiration.ms` is a key of servers.
+        // Some server keys, such as `producer.id.expiration.ms`, look like client settings.
         if Owner::Broker.names().any(|key| key == given.key) {
             break;
         }
-        let wrong = given.bad_key(format!("there is no {} `{name}`", owner.word()));
+        let wrong = given.bad_key(format!("unknown {} `{name}`", owner.word()));
         return Err(match nearest(name, names.iter().map(String::as_str)) {
             Some(near) => wrong.help(format!("did you mean `{near}`?")),
-            None => wrong.help(format!("write {}.NAME.KEY", owner.word())),
+            None => wrong.help(format!("expected {}.NAME.KEY", owner.word())),
         });
     }
     if let Lookup::Unknown(hint) = Owner::Broker.lookup(&given.key) {
@@ -185,29 +186,30 @@ fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(Se
 
 fn no_such_setting(given: &Given<'_>, hint: Hint) -> ScenarioError {
     if let Some(variant) = nearest(&given.key, VARIANTS.keys.iter().map(|key| key.name)) {
-        return given.bad_key(format!("there is no setting `{}`", given.key)).help(format!("did you mean `{variant}`?"));
+        return given.bad_key(format!("unknown setting `{}`", given.key)).help(format!("did you mean `{variant}`?"));
     }
     match hint {
         Hint::BelongsTo(owner) => {
-            let wrong = given.bad_key(format!("`{}` is a key of a {}", given.key, owner.word()));
-            wrong.help(format!("write `{}.NAME.{}`", owner.word(), given.key))
+            let wrong = given.bad_key(format!("`{}` is a {} configuration key", given.key, owner.word()));
+            wrong.help(format!("use `{}.NAME.{}`", owner.word(), given.key))
         }
         Hint::Nearest(_) | Hint::ServerName(_) | Hint::TopicName(_) | Hint::Nothing => unknown(Owner::Broker, given, hint),
     }
 }
 
-/// A `config` table with its settings, after all keys are applied.
+/// The result of applying a `config` table and its settings.
 pub(in crate::scenario) struct Configured<'a> {
-    /// The entries of the table, then the settings.
+    /// The entries of the table, followed by the settings.
     pub given: Vec<Given<'a>>,
-    /// How many of them are from the table.
+    /// The number of entries in `given` that come from the table.
     pub in_file: usize,
-    /// Keys that Kafka has and this simulation does not model.
+    /// The valid Kafka keys that the simulator does not model.
     pub no_effect: Vec<String>,
 }
 
 impl Configured<'_> {
-    /// A mistake in the combination of several keys. Points to the last value of the key that the error names, else to `table`.
+    /// Builds the error for an invalid combination of keys. The error points to the last value of the offending key, or to `table`
+    /// if that key was not set.
     pub(in crate::scenario) fn refuse(&self, table: Option<&ReadTable<'_>>, error: &ConfigError) -> ScenarioError {
         let is_named = |given: &&Given<'_>| matches!(error, ConfigError::BadValue { key, .. } if given.key == *key);
         match (self.given.iter().rev().find(is_named), table) {
@@ -222,8 +224,8 @@ impl Configured<'_> {
     }
 }
 
-/// Applies a `config` table and then its settings. `set` gets the modelled keys, `set_default` the defaults of topics under their
-/// server names.
+/// Applies a `config` table and then its settings. `set` receives the modeled keys, and `set_default` receives the topic defaults
+/// that are given by their broker-level names.
 pub(in crate::scenario) fn configure<'a>(
     owner: Owner,
     config: Option<&KeyItem<'a>>,
@@ -236,7 +238,7 @@ pub(in crate::scenario) fn configure<'a>(
         given.push(Given::from_entry(entry)?);
     }
     let in_file = given.len();
-    // Settings come after the file, since the last value of a key counts.
+    // Settings are applied after the file, because the last value of a key wins.
     given.extend(settings);
     let mut no_effect: Vec<String> = Vec::new();
     let mut defaults = Vec::new();
@@ -252,8 +254,8 @@ pub(in crate::scenario) fn configure<'a>(
             Lookup::Unknown(hint) => return Err(unknown(owner, pair, hint)),
         }
     }
-    // `log.retention.ms` overrides `log.retention.minutes` in any order. Of the names of one topic key the strongest is the last in
-    // the list of synonyms.
+    // `log.retention.ms` overrides `log.retention.minutes` regardless of the order in which they are set. Among the synonyms of a
+    // topic key, the last one in the list has the highest precedence.
     defaults.sort_by_key(|(synonym, _)| owner.synonyms().iter().position(|other| other == *synonym));
     for (synonym, pair) in defaults {
         let value = in_topic_units(synonym, pair)?;
@@ -275,16 +277,16 @@ fn in_topic_units(synonym: &Synonym, pair: &Given<'_>) -> Read<String> {
         return Ok(pair.value.clone());
     }
     let number = pair.value.parse::<u64>().ok().and_then(|number| number.checked_mul(synonym.factor));
-    number.map(|number| number.to_string()).ok_or_else(|| refused(pair, "expected a whole number"))
+    number.map(|number| number.to_string()).ok_or_else(|| refused(pair, "expected an integer"))
 }
 
 fn unknown(owner: Owner, pair: &Given<'_>, hint: Hint) -> ScenarioError {
-    let wrong = pair.bad_key(format!("Kafka has no {} key `{}`", owner.word(), pair.key));
+    let wrong = pair.bad_key(format!("Kafka has no {} configuration key `{}`", owner.word(), pair.key));
     match hint {
         Hint::Nearest(key) => wrong.help(format!("did you mean `{key}`?")),
-        Hint::ServerName(key) => wrong.help(format!("the server key is `{key}`")),
-        Hint::TopicName(key) => wrong.help(format!("the topic key is `{key}`")),
-        Hint::BelongsTo(other) => wrong.help(format!("it is a key of a {}", other.word())),
+        Hint::ServerName(key) => wrong.help(format!("the broker-level name of this key is `{key}`")),
+        Hint::TopicName(key) => wrong.help(format!("the topic-level name of this key is `{key}`")),
+        Hint::BelongsTo(other) => wrong.help(format!("this key belongs in the {} configuration", other.word())),
         Hint::Nothing => wrong,
     }
 }

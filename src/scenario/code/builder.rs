@@ -1,7 +1,7 @@
-//! Scenarios written in code: [`Scenario::builder`].
+//! Builds scenarios in code, starting from [`Scenario::builder`].
 //!
-//! Invariant: a builder only writes the text of a scenario, and [`Scenario::read`] reads it. So a scenario from code has the
-//! defaults, limits and messages of one from a file, and its text also runs on the command line.
+//! Invariant: a builder only generates the text of a scenario, which [`Scenario::read`] then parses. A scenario built in code
+//! therefore has the same defaults, limits and error messages as a scenario file, and its text also runs on the command line.
 
 use toml::{Table, Value};
 
@@ -12,11 +12,11 @@ use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::amount::time_text;
 use crate::time::Duration;
 
-/// Builds a [`Scenario`]: a cluster, its clients and its faults. Defaults are those of the format, and for the two required keys
-/// three brokers and 10 s of simulated time.
+/// Builds a [`Scenario`], which consists of a cluster, its clients and its faults. The defaults match the file format. The two keys
+/// that a file must specify default to three brokers and 10 s of simulated time.
 ///
-/// Processes, roles and events are written as in a scenario file: `b1`, `leader(orders-0)`, `p1 ack 2`. [`build`](Self::build)
-/// checks everything.
+/// Processes, roles and events use the same syntax as in a scenario file, such as `b1`, `leader(orders-0)` and `p1 ack 2`. All
+/// validation happens in [`build`](Self::build).
 ///
 /// ```
 /// use tribunal::{Duration, Scenario};
@@ -39,7 +39,7 @@ pub struct ScenarioBuilder {
 }
 
 impl Scenario {
-    /// Starts a scenario in code. The name may have small letters, digits and `-`.
+    /// Returns a builder for a scenario. The name may contain lowercase letters, digits and `-`.
     pub fn builder(name: &str) -> ScenarioBuilder {
         let keys = TableKeys::default().set("name", name).set("edition", EDITION_MAX);
         let builder = ScenarioBuilder { name: name.to_owned(), keys };
@@ -48,38 +48,38 @@ impl Scenario {
 }
 
 impl ScenarioBuilder {
-    /// The simulated time of a run. Default: 10 s.
+    /// Sets the simulated duration of a run. The default is 10 s.
     pub fn duration(self, duration: Duration) -> Self {
         self.with(|keys| keys.set("duration", time_text(duration)))
     }
 
-    /// The number of brokers: `b1`, `b2` and so on. Default: 3.
+    /// Sets the number of brokers, which are named `b1`, `b2` and so on. The default is 3.
     pub fn brokers(self, count: u16) -> Self {
         self.with(|keys| keys.set_in("cluster", "brokers", i64::from(count)))
     }
 
-    /// The number of voters in the metadata quorum: `k1`, `k2` and so on. Default: 1.
+    /// Sets the number of voters in the metadata quorum, which are named `k1`, `k2` and so on. The default is 1.
     pub fn controllers(self, count: u16) -> Self {
         self.with(|keys| keys.set_in("cluster", "controllers", i64::from(count)))
     }
 
-    /// The Kafka release whose rules and defaults the cluster follows, such as `3.6`. Default: the newest.
+    /// Sets the Kafka release whose behavior and defaults the cluster follows, such as `3.6`. The default is the latest release.
     pub fn kafka(self, release: &str) -> Self {
         self.with(|keys| keys.set_in("cluster", "kafka", release))
     }
 
-    /// One of Kafka's keys for all servers, such as `replica.lag.time.max.ms`.
+    /// Sets a Kafka configuration key on all servers, such as `replica.lag.time.max.ms`.
     pub fn server_config(self, key: &str, value: impl ToString) -> Self {
         self.with(|keys| keys.set("cluster", TableKeys::default().config(key, value).table))
     }
 
-    /// A topic that is created at the start of the run.
+    /// Adds a topic that is created at the start of the run.
     pub fn topic(self, name: &str, define: impl FnOnce(TopicBuilder) -> TopicBuilder) -> Self {
         let topic = define(TopicBuilder(TableKeys::default().set("name", name)));
         self.with(|keys| keys.push("topics", topic.0))
     }
 
-    /// A producer that writes to a topic, or to one partition of it (`orders-0`).
+    /// Adds a producer that writes to a topic or to a single partition, such as `orders-0`.
     pub fn producer(self, id: &str, topic: &str, define: impl FnOnce(ProducerBuilder) -> ProducerBuilder) -> Self {
         let producer = define(ProducerBuilder(TableKeys::default().set("id", id).set("topic", topic)));
         self.with(|keys| keys.push("producers", producer.0))
@@ -90,7 +90,8 @@ impl ScenarioBuilder {
         self.with(|keys| keys.push("consumers", consumer.0))
     }
 
-    /// A program of a test in Rust, under the name that faults use for it. See the page "Your service, a thousand times" of the book.
+    /// Adds a service, which is a Rust program that a test runs in the simulation. Faults refer to the service by `id`. See the
+    /// book's chapter on testing services.
     pub fn service(self, id: &str) -> Self {
         self.with(|keys| keys.push("services", TableKeys::default().set("id", id)))
     }
@@ -100,17 +101,19 @@ impl ScenarioBuilder {
         self.with(|keys| keys.push("faults", fault.0))
     }
 
-    /// A check that must hold although the settings do not promise it, such as `any-ack-durable`.
+    /// Requires a check, such as `any-ack-durable`, to pass even though the settings do not guarantee it.
     pub fn must_hold(self, check: &str) -> Self {
         self.with(|keys| keys.set_in("expect", "holds", vec![check]))
     }
 
-    /// Any other keys of a scenario file. Tables are merged, lists are appended to, and the last value of any other key counts.
+    /// Adds any other scenario keys, written in TOML. Tables are merged, lists are extended, and any other key takes its last
+    /// value.
     pub fn toml(self, text: &str) -> Self {
         self.with(|keys| keys.toml("ScenarioBuilder::toml", text))
     }
 
-    /// Errors: the first mistake; its `source_text` is the text of the scenario.
+    /// Builds the scenario, or returns the first validation error. The error's `source_text` contains the generated text of the
+    /// scenario.
     pub fn build(self) -> Result<Scenario, ScenarioError> {
         let table = self.keys.into_table()?;
         Scenario::read(&text(table), &format!("{}.toml", self.name))
@@ -121,12 +124,12 @@ impl ScenarioBuilder {
     }
 }
 
-/// The text of a scenario, in the order in which the format lists its keys.
+/// Serializes a scenario, with its keys in the order in which the format lists them.
 fn text(table: Table) -> String {
     let index_of = |key: &str| SCENARIO.keys.iter().position(|known| known.name == key);
     let written = |(key, value): (String, Value)| (index_of(&key), Table::from_iter([(key, value)]).to_string());
     let mut parts: Vec<(Option<usize>, String)> = table.into_iter().map(written).collect();
-    // Values come before tables: after the header of a table they would belong to it.
+    // Plain values must precede tables, because a value that follows a table header belongs to that table.
     parts.sort_by_key(|(index, text)| (text.starts_with('['), *index));
     let mut text = String::new();
     for (_, part) in parts {
@@ -146,7 +149,7 @@ mod tests {
         Scenario::builder("small").topic("orders", |topic| topic.replication_factor(3))
     }
 
-    /// A scenario without the text that it was read from, and without the places in it.
+    /// Removes the source text and the source locations from a scenario.
     fn bare(mut scenario: Scenario) -> Scenario {
         scenario.faults.iter_mut().for_each(|fault| fault.line = 0);
         Scenario { text: String::new(), file: String::new(), ..scenario }
@@ -207,7 +210,7 @@ mod tests {
         let typo = mistake(small().topic("payments", |topic| topic.config("min.insync.replica", 2)));
         assert!(typo.starts_with("small.toml:") && typo.contains("did you mean `min.insync.replicas`?"), "{typo}");
         let no_toml = mistake(small().fault(|fault| fault.toml("crash = b1")).toml("also wrong"));
-        assert!(no_toml.starts_with("FaultBuilder::toml:1:9: this is not TOML"), "{no_toml}");
+        assert!(no_toml.starts_with("FaultBuilder::toml:1:9: invalid TOML"), "{no_toml}");
         let no_list = mistake(small().toml("topics = 3"));
         assert!(no_list.contains("`topics` must be a list of tables"), "{no_list}");
         assert!(mistake(Scenario::builder("Not a name")).contains("is not a valid scenario name"));

@@ -1,4 +1,4 @@
-//! The builders of topics, clients and faults, for a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+//! The builders for the topics, clients and faults of a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
 
 use toml::{Table, Value};
 
@@ -7,7 +7,7 @@ use crate::scenario::format::document::syntax;
 use crate::scenario::reader::amount::time_text;
 use crate::time::Duration;
 
-/// The keys of a table of the format, and the first mistake in TOML that was added to them.
+/// The keys of one scenario table, and the first syntax error in any TOML that was added to it.
 #[derive(Clone, Debug, Default)]
 pub(in crate::scenario) struct TableKeys {
     pub(in crate::scenario) table: Table,
@@ -15,7 +15,7 @@ pub(in crate::scenario) struct TableKeys {
 }
 
 impl TableKeys {
-    /// Sets a key. Tables are merged, lists are appended to.
+    /// Sets a key. Tables are merged and lists are extended.
     pub(in crate::scenario) fn set(mut self, key: &str, value: impl Into<Value>) -> Self {
         merge(&mut self.table, key.to_owned(), value.into());
         self
@@ -25,13 +25,13 @@ impl TableKeys {
         self.set(inner, Table::from_iter([(key.to_owned(), value.into())]))
     }
 
-    /// Adds a table to a list.
+    /// Appends a table to a list.
     pub(in crate::scenario) fn push(mut self, list: &str, keys: Self) -> Self {
         self.mistake = self.mistake.or(keys.mistake);
         self.set(list, vec![keys.table])
     }
 
-    /// Adds keys written as TOML. `name` is the name of the text in mistakes.
+    /// Adds keys that are written in TOML. `name` identifies the text in error messages.
     pub(in crate::scenario) fn toml(mut self, name: &str, text: &str) -> Self {
         match text.parse::<Table>() {
             Ok(added) => added.into_iter().for_each(|(key, value)| merge(&mut self.table, key, value)),
@@ -40,8 +40,8 @@ impl TableKeys {
         self
     }
 
-    /// Kafka's keys are strings, whatever their type.
-    #[allow(clippy::needless_pass_by_value, reason = "a caller writes `2` and not `&2`")]
+    /// Sets a Kafka configuration key. Every value is stored as a string, regardless of its type.
+    #[allow(clippy::needless_pass_by_value, reason = "callers should be able to write `2` instead of `&2`")]
     pub(in crate::scenario) fn config(self, key: &str, value: impl ToString) -> Self {
         self.set_in("config", key, value.to_string())
     }
@@ -54,7 +54,7 @@ impl TableKeys {
         self.set(key, names.into_iter().map(|name| Value::String(name.into())).collect::<Vec<_>>())
     }
 
-    /// Errors: the first mistake in added TOML.
+    /// Returns the table, or the first syntax error in the added TOML.
     pub(in crate::scenario) fn into_table(self) -> Result<Table, ScenarioError> {
         self.mistake.map_or(Ok(self.table), Err)
     }
@@ -70,129 +70,130 @@ fn merge(table: &mut Table, key: String, value: Value) {
     }
 }
 
-/// A topic of a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+/// Configures a topic in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct TopicBuilder(pub(in crate::scenario) TableKeys);
 
 impl TopicBuilder {
-    /// Default: 1.
+    /// Sets the number of partitions. The default is 1.
     pub fn partitions(self, count: u32) -> Self {
         Self(self.0.set("partitions", i64::from(count)))
     }
 
-    /// Default: 1.
+    /// Sets the replication factor. The default is 1.
     pub fn replication_factor(self, count: u16) -> Self {
         Self(self.0.set("replication-factor", i64::from(count)))
     }
 
-    /// One of Kafka's keys for a topic, such as `min.insync.replicas`.
+    /// Sets a Kafka topic configuration key, such as `min.insync.replicas`.
     pub fn config(self, key: &str, value: impl ToString) -> Self {
         Self(self.0.config(key, value))
     }
 
-    /// Other keys of `[[topics]]`: `assignment = [[1, 2, 3]]`.
+    /// Adds other `[[topics]]` keys in TOML, such as `assignment = [[1, 2, 3]]`.
     pub fn toml(self, text: &str) -> Self {
         Self(self.0.toml("TopicBuilder::toml", text))
     }
 }
 
-/// A producer of a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+/// Configures a producer in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ProducerBuilder(pub(in crate::scenario) TableKeys);
 
 impl ProducerBuilder {
-    /// One of Kafka's keys for a producer, such as `acks`.
+    /// Sets a Kafka producer configuration key, such as `acks`.
     pub fn config(self, key: &str, value: impl ToString) -> Self {
         Self(self.0.config(key, value))
     }
 
-    /// Sends one record at a time since the start of the run.
+    /// Sends one record at the time `at`, measured from the start of the run.
     pub fn send(self, at: Duration, key: &str, value: &str) -> Self {
         let record = [("at", time_text(at)), ("key", key.to_owned()), ("value", value.to_owned())];
         let record: Table = record.map(|(key, value)| (key.to_owned(), Value::String(value))).into_iter().collect();
         Self(self.0.set("send", vec![record]))
     }
 
-    /// Sends generated records for the whole run: `rate` per second on average, with 16 keys and unique values.
+    /// Sends generated records throughout the run, at an average of `rate` per second. The records have 16 distinct keys and unique
+    /// values.
     pub fn records_per_second(self, rate: u32) -> Self {
         Self(self.0.set_in("load", "rate", i64::from(rate)))
     }
 
-    /// Other keys of `[[producers]]`: `load = { until = "2s", keys = 4 }`.
+    /// Adds other `[[producers]]` keys in TOML, such as `load = { until = "2s", keys = 4 }`.
     pub fn toml(self, text: &str) -> Self {
         Self(self.0.toml("ProducerBuilder::toml", text))
     }
 }
 
-/// A consumer of a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
+/// Configures a consumer in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder).
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct ConsumerBuilder(pub(in crate::scenario) TableKeys);
 
 impl ConsumerBuilder {
-    /// The group (`group.id`).
+    /// Sets the consumer group (`group.id`).
     pub fn group(self, id: &str) -> Self {
         Self(self.0.set("group", id))
     }
 
-    /// Subscribes to topics as a member of the group.
+    /// Subscribes to topics as a member of the consumer group.
     pub fn subscribe(self, topics: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self(self.0.list("topics", topics))
     }
 
-    /// Assigns partitions such as `orders-0` without a group.
+    /// Manually assigns partitions, such as `orders-0`, without joining a consumer group.
     pub fn assign(self, partitions: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self(self.0.list("assign", partitions))
     }
 
-    /// One of Kafka's keys for a consumer, such as `auto.offset.reset`.
+    /// Sets a Kafka consumer configuration key, such as `auto.offset.reset`.
     pub fn config(self, key: &str, value: impl ToString) -> Self {
         Self(self.0.config(key, value))
     }
 
-    /// Other keys of `[[consumers]]`: `processing = { commit = "after" }`.
+    /// Adds other `[[consumers]]` keys in TOML, such as `processing = { commit = "after" }`.
     pub fn toml(self, text: &str) -> Self {
         Self(self.0.toml("ConsumerBuilder::toml", text))
     }
 }
 
-/// A fault of a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder): when it strikes, what it does, and how it ends.
+/// Configures a fault in a [`ScenarioBuilder`](crate::scenario::ScenarioBuilder): when it fires, what it does and how it ends.
 ///
-/// Targets are names of processes (`b1`, `p1`) or roles, which are resolved when the fault strikes: `leader(orders-0)`,
-/// `controller`, `coordinator(billing)`.
+/// A target is either a process name (`b1`, `p1`) or a role, such as `leader(orders-0)`, `controller` or `coordinator(billing)`.
+/// Roles are resolved when the fault fires.
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct FaultBuilder(pub(in crate::scenario) TableKeys);
 
 impl FaultBuilder {
-    /// Strikes at a time since the start of the run.
+    /// Fires the fault at `time`, measured from the start of the run.
     pub fn at(self, time: Duration) -> Self {
         Self(self.0.time("at", time))
     }
 
-    /// Strikes right after an event such as `p1 ack 2`.
+    /// Fires the fault immediately after an event such as `p1 ack 2`.
     pub fn after(self, event: &str) -> Self {
         Self(self.0.set("after", event))
     }
 
-    /// Kills a process. All written data survives, synced or not.
+    /// Kills a process. All written data survives, even if it was not synced.
     pub fn crash(self, target: &str) -> Self {
         Self(self.0.set("crash", target))
     }
 
-    /// Cuts the power of a server. Data that was not synced is lost.
+    /// Powers off a server. Data that was not synced is lost.
     pub fn power_off(self, target: &str) -> Self {
         Self(self.0.set("power-off", target))
     }
 
-    /// Begins the controlled shutdown of a server, or closes a consumer.
+    /// Starts a controlled shutdown of a server, or closes a consumer.
     pub fn shutdown(self, target: &str) -> Self {
         Self(self.0.set("shutdown", target))
     }
 
-    /// When the processes of a crash, power failure or shutdown are started again. Default: never.
+    /// Restarts the processes this long after a crash, power failure or shutdown. By default, they are never restarted.
     pub fn restart_after(self, time: Duration) -> Self {
         Self(self.0.time("restart-after", time))
     }
@@ -202,7 +203,7 @@ impl FaultBuilder {
         Self(self.0.set("pause", target))
     }
 
-    /// When a paused process continues.
+    /// Resumes a paused process after `time`.
     pub fn resume_after(self, time: Duration) -> Self {
         Self(self.0.time("resume-after", time))
     }
@@ -212,12 +213,12 @@ impl FaultBuilder {
         Self(self.0.list("cut", [one, other]))
     }
 
-    /// When a fault of the network, a clock or a disk ends.
+    /// Ends a network, clock or disk fault after `time`.
     pub fn heal_after(self, time: Duration) -> Self {
         Self(self.0.time("heal-after", time))
     }
 
-    /// Other keys of `[[faults]]`: `loss = { from = "b1", to = "b2", percent = 5 }`.
+    /// Adds other `[[faults]]` keys in TOML, such as `loss = { from = "b1", to = "b2", percent = 5 }`.
     pub fn toml(self, text: &str) -> Self {
         Self(self.0.toml("FaultBuilder::toml", text))
     }

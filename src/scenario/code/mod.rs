@@ -1,4 +1,4 @@
-//! Scenarios written in code.
+//! Builders for defining scenarios in code.
 
 pub(super) mod builder;
 pub(super) mod builder_parts;

@@ -1,23 +1,23 @@
-//! The text of a scenario as the trace has it: without comments, empty lines, byte order mark, the line ends of Windows, and the guide.
-//! Files that differ in these only have the same trace hash.
+//! The canonical text of a scenario, as stored in a trace. Comments, blank lines, the byte order mark, Windows line endings and the
+//! guide are removed, so files that differ only in these respects have the same trace hash.
 
 use std::borrow::Cow;
 
-/// The text with `\n` as line ends and without a byte order mark.
+/// Converts line endings to `\n` and removes the byte order mark.
 pub(in crate::scenario) fn normalized(text: &str) -> Cow<'_, str> {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     if text.contains("\r\n") { Cow::Owned(text.replace("\r\n", "\n")) } else { Cow::Borrowed(text) }
 }
 
-/// The part of a text that decides about its runs.
+/// Returns the part of a scenario's text that affects its runs.
 pub(crate) fn run_text(text: &str) -> String {
     without_guide(&without_comments(text))
 }
 
-/// A text without comments, and without the tables of its guide.
+/// Removes the guide's tables from a text that contains no comments.
 fn without_guide(text: &str) -> String {
     let (mut kept, mut rest) = (String::with_capacity(text.len()), text);
-    // The table that the following keys belong to; before the first header it is the scenario itself.
+    // Track which table the following keys belong to. Before the first header, keys belong to the root table.
     let (mut is_root, mut is_in_guide) = (true, false);
     while !rest.is_empty() {
         let (statement, after) = rest.split_at(statement_end(rest));
@@ -27,7 +27,7 @@ fn without_guide(text: &str) -> String {
         if is_header {
             (is_root, is_in_guide) = (false, is_named_guide);
         }
-        // `guide = [ … ]` is the same list in another form.
+        // `guide = [ … ]` is the inline form of the same list.
         let is_guide = is_in_guide || (is_root && is_named_guide);
         if !is_guide {
             kept.push_str(statement);
@@ -36,7 +36,7 @@ fn without_guide(text: &str) -> String {
     kept
 }
 
-/// The end of the first header or the first key with its value, with the line end.
+/// Returns the end of the first table header or key-value pair in `text`, including its line ending.
 fn statement_end(text: &str) -> usize {
     let (mut at, mut depth) = (0, 0_usize);
     while let Some(letter) = text.get(at..).and_then(|rest| rest.chars().next()) {
@@ -55,7 +55,8 @@ fn statement_end(text: &str) -> usize {
     text.len()
 }
 
-/// The first part of the key of a statement: `guide` of `[[guide]]`, `[guide.try]` and `"guide" = []`.
+/// Returns the first component of a statement's key. For example, the result is `guide` for `[[guide]]`, `[guide.try]` and
+/// `"guide" = []`.
 fn first_key(statement: &str) -> &str {
     let key = statement.trim_start().trim_start_matches('[').trim_start();
     match key.chars().next() {
@@ -64,7 +65,7 @@ fn first_key(statement: &str) -> &str {
     }
 }
 
-/// The normalized text without comments, empty lines and spaces at line ends, except within strings.
+/// Normalizes the text and removes comments, blank lines and trailing whitespace outside of strings.
 fn without_comments(text: &str) -> String {
     let text = normalized(text);
     let mut kept = String::with_capacity(text.len());
@@ -72,7 +73,7 @@ fn without_comments(text: &str) -> String {
     while let Some(letter) = rest.chars().next() {
         let part = match letter {
             '"' | '\'' => quoted(rest, letter),
-            // Not within a string, which the branch above has taken as a whole.
+            // This `#` starts a comment, because the previous arm consumes strings whole.
             '#' => {
                 rest = rest.find('\n').and_then(|end| rest.get(end..)).unwrap_or_default();
                 continue;
@@ -93,8 +94,8 @@ fn without_comments(text: &str) -> String {
     kept
 }
 
-/// The string at the start of the text, with its quotes: `"…"`, `'…'` or three of either. Without a closing quote it is all of the
-/// text.
+/// Returns the string literal at the start of `text`, including its single, double or triple quotes. Returns all of `text` if the
+/// string is unterminated.
 fn quoted(text: &str, quote: char) -> &str {
     let three = [quote; 3].iter().collect::<String>();
     let mark = if text.starts_with(&three) { three } else { quote.to_string() };
@@ -102,11 +103,11 @@ fn quoted(text: &str, quote: char) -> &str {
     while let Some(rest) = text.get(at..).filter(|rest| !rest.is_empty()) {
         if rest.starts_with(&mark) {
             let end = at + mark.len();
-            // A string in three quotes may itself end with one or two.
+            // The content of a triple-quoted string may end with one or two quote characters.
             let more = text.get(end..).unwrap_or_default().chars().take_while(|letter| mark.len() == 3 && *letter == quote).count();
             return text.get(..end + more.min(2)).unwrap_or(text);
         }
-        // In a literal string ('…') a backslash has no meaning.
+        // A backslash is not an escape character in a literal string ('…').
         let is_escape = quote == '"' && rest.starts_with('\\');
         at += rest.chars().take(if is_escape { 2 } else { 1 }).map(char::len_utf8).sum::<usize>();
     }

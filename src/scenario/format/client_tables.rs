@@ -1,4 +1,4 @@
-//! The tables of clients: `[[producers]]`, `[[consumers]]` and `[[services]]`.
+//! The tables that define clients: `[[producers]]`, `[[consumers]]` and `[[services]]`.
 
 use crate::config::Owner;
 use crate::scenario::format::security_tables::CLIENT_USER;
@@ -11,146 +11,153 @@ use crate::scenario::reader::clients::CALL_WORDS;
 const KEYS_MAX: i64 = 1_000_000;
 
 const NUMBER: Shape = Shape::Whole(1, COUNT_MAX);
-const NUMBER_DOC: &str = "The number of the client; saved sessions have it. Default: the lowest free number.";
+const NUMBER_DOC: &str = "The client's number, which saved sessions specify explicitly. Default: the lowest unused number.";
 
 const TIMESTAMP: Shape = Shape::Either(&[Shape::Whole(0, i64::MAX), Shape::Shift]);
 
 pub(in crate::scenario) const PRODUCER: TableSpec = TableSpec {
     title: "[[producers]]",
-    doc: "A producer and its records.",
+    doc: "A producer and the records that it sends.",
     keys: &[
-        must("id", NAME, "The name."),
-        must("topic", Shape::Text, "A topic or one of its partitions: orders-0."),
-        may("start", Shape::Time, "The time of the start. Default: 0s."),
+        must("id", NAME, "The producer's name."),
+        must("topic", Shape::Text, "The topic to write to, or a single partition such as orders-0."),
+        may("start", Shape::Time, "The time at which the producer starts. Default: 0s."),
         may("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
-        may("config", Shape::Config(Owner::Producer), "Kafka's keys for this producer."),
-        may("send", Shape::Tables(&SEND), "Single records."),
-        may("load", Shape::Table(&LOAD), "Generated records."),
+        may("config", Shape::Config(Owner::Producer), "The Kafka configuration of this producer."),
+        may("send", Shape::Tables(&SEND), "Individual records to send at specific times."),
+        may("load", Shape::Table(&LOAD), "A stream of generated records."),
         may(
             "transactions",
             Shape::Table(&TRANSACTIONS),
-            "How the application of a producer with a `transactional.id` makes transactions by itself. Default: without `do`, it \
-             commits every 100ms.",
+            "Controls how a producer with a `transactional.id` groups its records into transactions automatically. \
+             Default: commit every 100ms, unless `do` is given.",
         ),
-        may("do", Shape::Tables(&TRANSACTION_COMMAND), "The application's calls about its transactions."),
+        may("do", Shape::Tables(&TRANSACTION_COMMAND), "Explicit calls to the producer's transaction API."),
     ],
 };
 
 pub(in crate::scenario) const TRANSACTIONS: TableSpec = TableSpec {
     title: "`transactions`",
-    doc: "How an application makes transactions. After an error it aborts, and a producer that was fenced is replaced.",
+    doc: "The settings for automatic transactions. The application aborts a transaction after an error, and replaces a \
+     producer that was fenced.",
     keys: &[
         may("every", Shape::Time, "The time after which a transaction is committed. Default: 100ms."),
         may(
             "records",
             Shape::Whole(1, u32::MAX as i64),
-            "The number of records after which it is committed earlier. Default: no limit.",
+            "The number of records after which a transaction is committed early. Default: no limit.",
         ),
-        may("abort-every", Shape::Whole(1, u32::MAX as i64), "Each so many-th transaction is aborted. Default: none."),
+        may("abort-every", Shape::Whole(1, u32::MAX as i64), "Abort every Nth transaction. Default: none are aborted."),
     ],
 };
 
 pub(in crate::scenario) const TRANSACTION_COMMAND: TableSpec = TableSpec {
-    title: "`do` of a producer",
-    doc: "One call about a transaction. Calls and sends wait for the ones before. Of the same time, `init` and `begin` come before the \
-          sends, the others after them.",
+    title: "a producer's `do` entry",
+    doc: "One call to the transaction API. Calls and sends execute sequentially. If they are scheduled for the same \
+     time, `init` and `begin` run before the sends, and the other calls run after them.",
     keys: &[
-        must("at", Shape::Time, "The time."),
+        must("at", Shape::Time, "The time of the call."),
         must(
             "call",
             Shape::Words(CALL_WORDS),
-            "initTransactions, beginTransaction, commitTransaction, abortTransaction or sendOffsetsToTransaction.",
+            "The method to call: initTransactions, beginTransaction, commitTransaction, abortTransaction or \
+             sendOffsetsToTransaction.",
         ),
-        may("offsets", Shape::Table(&CONSUMED_OFFSETS), "What `send-offsets` commits with the transaction."),
+        may("offsets", Shape::Table(&CONSUMED_OFFSETS), "The offset that `send-offsets` commits as part of the transaction."),
     ],
 };
 
 pub(in crate::scenario) const CONSUMED_OFFSETS: TableSpec = TableSpec {
     title: "`offsets`",
-    doc: "A group's offset.",
+    doc: "An offset to commit for a consumer group.",
     keys: &[
-        must("group", Shape::Text, "The group."),
-        must("partition", Shape::Text, "The partition: orders-0."),
-        must("offset", Shape::Whole(0, i64::MAX), "The next record to read."),
+        must("group", Shape::Text, "The ID of the consumer group."),
+        must("partition", Shape::Text, "The partition, such as orders-0."),
+        must("offset", Shape::Whole(0, i64::MAX), "The offset of the next record to read."),
     ],
 };
 
 pub(in crate::scenario) const SEND: TableSpec = TableSpec {
-    title: "a send",
+    title: "a `send` entry",
     doc: "One record to send.",
     keys: &[
-        must("at", Shape::Time, "The time."),
-        may("key", Shape::Text, "The key. Default: none."),
-        may("value", Shape::Text, "The value. Without one the record is a tombstone."),
-        may("partition", Shape::Whole(0, PARTITIONS_MAX), "The partition. Default: the partitioner decides."),
+        must("at", Shape::Time, "The time at which the record is sent."),
+        may("key", Shape::Text, "The record key. Default: none."),
+        may("value", Shape::Text, "The record value. A record without a value is a tombstone."),
+        may("partition", Shape::Whole(0, PARTITIONS_MAX), "The partition to write to. Default: chosen by the partitioner."),
         may(
             "timestamp",
             TIMESTAMP,
-            "The CreateTime in ms since 1970, or as a time since the start of the run. Default: the producer's clock.",
+            "The record's CreateTime, in milliseconds since the Unix epoch or as a time relative to the start of the run. \
+             Default: the producer's clock.",
         ),
-        may("headers", Shape::Tables(&HEADER), "The headers in order."),
+        may("headers", Shape::Tables(&HEADER), "The record headers, in order."),
     ],
 };
 
 pub(in crate::scenario) const HEADER: TableSpec = TableSpec {
     title: "a header",
-    doc: "A header of a record.",
-    keys: &[must("key", Shape::Text, "The key."), may("value", Shape::Text, "The value. Default: null.")],
+    doc: "A record header.",
+    keys: &[must("key", Shape::Text, "The header key."), may("value", Shape::Text, "The header value. Default: null.")],
 };
 
 pub(in crate::scenario) const LOAD: TableSpec = TableSpec {
-    title: "a load",
-    doc: "Generated records with unique values.",
+    title: "`load`",
+    doc: "A stream of generated records with unique values.",
     keys: &[
-        may("from", Shape::Time, "The start. Default: 0s."),
-        may("until", Shape::Time, "The end. Default: the end of the run."),
-        must("rate", Shape::Rate, "Records per second on average; may be below one."),
-        may("keys", Shape::Whole(0, KEYS_MAX), "The number of different keys. Default: 0 sends keyless records. 16."),
-        may("value-bytes", Shape::Whole(0, 1_048_576), "The smallest size of a value. Default: 0."),
-        may("tombstones", Shape::Whole(0, 1_000), "Tombstones per thousand records. Default: 0."),
+        may("from", Shape::Time, "The time at which the load starts. Default: 0s."),
+        may("until", Shape::Time, "The time at which the load ends. Default: the end of the run."),
+        must("rate", Shape::Rate, "The average number of records per second, which may be less than 1."),
+        may("keys", Shape::Whole(0, KEYS_MAX), "The number of distinct keys, or 0 to send records without keys. Default: 16."),
+        may("value-bytes", Shape::Whole(0, 1_048_576), "The minimum size of a value in bytes. Default: 0."),
+        may("tombstones", Shape::Whole(0, 1_000), "The number of tombstones per thousand records. Default: 0."),
         may(
             "timestamps",
             Shape::Either(&[Shape::Shift, Shape::Pair(&Shape::Shift)]),
-            "The shift of CreateTimes against the time of sending: \"-2h\", or a range. Default: the producer's clock.",
+            "The offset of each record's CreateTime from its send time, given as one value such as \"-2h\" or as a range. \
+             Default: the producer's clock.",
         ),
     ],
 };
 
 pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
     title: "[[consumers]]",
-    doc: "A consumer, or several of one kind.",
+    doc: "A consumer, or several identically configured consumers.",
     keys: &[
-        must("id", NAME, "The name."),
-        may("count", Shape::Whole(1, COUNT_MAX), "The number of consumers: c1-1, c1-2 and so on. Default: one with the name `id`."),
+        must("id", NAME, "The consumer's name."),
+        may("count", Shape::Whole(1, COUNT_MAX), "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: one consumer, named by \
+         `id`."),
         may("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
-        may("group", Shape::Text, "The group (`group.id`)."),
-        may("instance", Shape::Text, "The static name (`group.instance.id`). With `count`, each consumer adds its number."),
-        may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the group."),
-        may("pattern", Shape::Text, "The pattern of topics to subscribe to: \"orders.*\"."),
-        may("assign", Shape::List(&Shape::Text), "The partitions to read without a group: [\"orders-0\"]."),
+        may("group", Shape::Text, "The consumer group (`group.id`)."),
+        may("instance", Shape::Text, "The static member ID (`group.instance.id`). With `count`, each consumer appends its number to the ID."),
+        may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the consumer group."),
+        may("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
+        may("assign", Shape::List(&Shape::Text), "The partitions to assign manually, without joining a consumer group, such as [\"orders-0\"]."),
         may(
             "from",
             BEGINNING,
-            "Where it begins in what it is assigned. Default: where its group has committed, else as auto.offset.reset says.",
+            "The initial position in the manually assigned partitions. Default: the group's committed offset if there is \
+             one, and otherwise the position given by auto.offset.reset.",
         ),
-        may("start", Shape::Time, "The time of the start. Default: 0s."),
-        may("start-every", Shape::Time, "With `count`, the time between two starts. Default: 0s."),
-        may("stop", Shape::Time, "When the consumer is closed. Default: never."),
-        may("config", Shape::Config(Owner::Consumer), "Kafka's keys for this consumer."),
-        may("processing", Shape::Table(&PROCESSING), "How the application processes records."),
-        may("do", Shape::Tables(&APPLICATION_COMMAND), "Other calls of the application."),
+        may("start", Shape::Time, "The time at which the consumer starts. Default: 0s."),
+        may("start-every", Shape::Time, "With `count`, the delay between starting one consumer and the next. Default: 0s."),
+        may("stop", Shape::Time, "The time at which the consumer is closed. Default: never."),
+        may("config", Shape::Config(Owner::Consumer), "The Kafka configuration of this consumer."),
+        may("processing", Shape::Table(&PROCESSING), "The settings for how the application processes records."),
+        may("do", Shape::Tables(&APPLICATION_COMMAND), "Additional calls that the application makes to the consumer."),
     ],
 };
 
 pub(in crate::scenario) const SERVICE: TableSpec = TableSpec {
     title: "[[services]]",
-    doc: "A program of your own. A test in Rust runs it in this cluster, see `tribunal::service`; without one the process does nothing.",
+    doc: "A custom program that a Rust test runs in this cluster (see `tribunal::service`). Outside such a test, the \
+     process does nothing.",
     keys: &[
-        must("id", NAME, "The name. Faults strike it as any process."),
+        must("id", NAME, "The service's name. Faults can target a service like any other process."),
         CLIENT_USER,
-        may("start", Shape::Time, "The time of the start. Default: 0s."),
+        may("start", Shape::Time, "The time at which the service starts. Default: 0s."),
     ],
 };
 
@@ -158,49 +165,53 @@ const BEGINNING: Shape = Shape::Either(&[Shape::Words(&["beginning", "end"]), Sh
 
 pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
     title: "`processing`",
-    doc: "How an application processes records.",
+    doc: "The settings for how an application processes records.",
     keys: &[
-        may("per-record", Shape::Time, "The time for one record. Default: 0s."),
-        may("per-poll", Shape::Time, "The additional time between two polls. Default: 0s."),
+        may("per-record", Shape::Time, "The time needed to process one record. Default: 0s."),
+        may("per-poll", Shape::Time, "An additional delay between polls. Default: 0s."),
         may(
             "commit",
             Shape::Words(COMMITS),
-            "When it commits: `auto` (by the consumer, every auto.commit.interval.ms), `before` or `after` processing the \
-             records of a poll, `after-async` without waiting for the response, after `each` record, `never`, or with the results of a poll in one `transaction`. Default: `auto`.",
+            "The commit strategy. With `auto`, the consumer commits every auto.commit.interval.ms. With `before` or \
+             `after`, the application commits before or after processing the records of each poll, and `after-async` does \
+             not wait for the response. `each` commits after every record, `never` does not commit, and `transaction` \
+             commits the offsets and output records of each poll in one transaction. Default: `auto`.",
         ),
-        may("writes", Shape::Table(&WRITES), "Records that it writes. Default: none."),
+        may("writes", Shape::Table(&WRITES), "The output records that the application produces. Default: none."),
         may(
             "hands-over",
             Shape::Truth,
-            "Whether a worker processes the records while the application polls again. Default: false.",
+            "Whether the application hands records to a worker and continues polling while they are processed. Default: \
+             false.",
         ),
-        may("promise", Shape::Words(PROMISES), "What the application promises. Default: what follows from `commit`."),
+        may("promise", Shape::Words(PROMISES), "The processing guarantee that the application is expected to provide. Default: derived from `commit`."),
     ],
 };
 
 pub(in crate::scenario) const WRITES: TableSpec = TableSpec {
     title: "`writes`",
-    doc: "The records that an application writes: the key that it has read, and the value with its partition and offset.",
+    doc: "The output records of an application. Each output record has the key of its input record, and a value made \
+     up of the input's value, partition and offset.",
     keys: &[
-        must("topic", Shape::Text, "A topic or one of its partitions: too-hot-0."),
-        may("above", Shape::Whole(i64::MIN, i64::MAX), "Only for records whose value is a number greater than this."),
-        may("config", Shape::Config(Owner::Producer), "Kafka's keys for its producer."),
+        must("topic", Shape::Text, "The output topic, or a single partition such as too-hot-0."),
+        may("above", Shape::Whole(i64::MIN, i64::MAX), "Produce output only for records whose value is a number greater than this threshold."),
+        may("config", Shape::Config(Owner::Producer), "The Kafka configuration of the application's producer."),
     ],
 };
 
 pub(in crate::scenario) const APPLICATION_COMMAND: TableSpec = TableSpec {
     title: "`do`",
-    doc: "One call of an application, with its time.",
+    doc: "One call that the application makes to the consumer at a given time.",
     keys: &[
-        must("at", Shape::Time, "The time."),
-        may("pause", SOME_OR_ALL, "Pauses these partitions, or all that are assigned (true)."),
-        may("resume", SOME_OR_ALL, "Resumes them."),
-        may("seek", Shape::Table(&SEEK), "Changes the position."),
+        must("at", Shape::Time, "The time of the call."),
+        may("pause", SOME_OR_ALL, "Pauses these partitions, or all assigned partitions if the value is true."),
+        may("resume", SOME_OR_ALL, "Resumes these partitions, or all assigned partitions if the value is true."),
+        may("seek", Shape::Table(&SEEK), "Changes the consumer's position."),
         may("subscribe", Shape::List(&Shape::Text), "Subscribes to these topics."),
         may("subscribe-pattern", Shape::Text, "Subscribes to the topics that match this pattern."),
-        may("assign", Shape::List(&Shape::Text), "Assigns these partitions without a group."),
-        may("unsubscribe", Shape::Truth, "Unsubscribes and leaves the group."),
-        may("commit", Shape::Truth, "Commits the positions."),
+        may("assign", Shape::List(&Shape::Text), "Assigns these partitions manually, without joining a consumer group."),
+        may("unsubscribe", Shape::Truth, "Unsubscribes and leaves the consumer group."),
+        may("commit", Shape::Truth, "Commits the consumer's current positions."),
         may("close", Shape::Truth, "Closes the consumer."),
     ],
 };
@@ -209,22 +220,23 @@ const SOME_OR_ALL: Shape = Shape::Either(&[Shape::Truth, Shape::List(&Shape::Tex
 
 pub(in crate::scenario) const SEEK: TableSpec = TableSpec {
     title: "`seek`",
-    doc: "A new position.",
+    doc: "The position to seek to.",
     keys: &[
-        may("partition", Shape::Text, "The partition. Default: all that are assigned."),
-        must("to", BEGINNING, "The position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }."),
+        may("partition", Shape::Text, "The partition in which to seek. Default: all assigned partitions."),
+        must("to", BEGINNING, "The new position: \"beginning\", \"end\", { offset = 5 } or { timestamp = \"1s\" }."),
     ],
 };
 
 pub(in crate::scenario) const FROM: TableSpec = TableSpec {
     title: "`from`",
-    doc: "A position: one of the two.",
+    doc: "A position in a partition, given as either an offset or a timestamp.",
     keys: &[
-        may("offset", Shape::Whole(0, i64::MAX), "This offset."),
+        may("offset", Shape::Whole(0, i64::MAX), "The offset of the next record to read."),
         may(
             "timestamp",
             TIMESTAMP,
-            "The first record that is not older, in ms since 1970 or as a time since the start of the run.",
+            "Selects the first record at or after this timestamp, given in milliseconds since the Unix epoch or as a time \
+             relative to the start of the run.",
         ),
     ],
 };

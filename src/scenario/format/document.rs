@@ -1,7 +1,7 @@
-//! A TOML document whose items and tables know their places, so that mistakes can point to them.
+//! A TOML document whose items and tables keep their source locations, so that errors can point to them.
 //!
-//! Invariant: a table has only the keys of its [`TableSpec`], and [`ReadTable::close`] asserts that the reader used every one of them.
-//! So the list of keys, the reader and the JSON Schema cannot differ.
+//! Invariant: a table contains only the keys in its [`TableSpec`], and [`ReadTable::close`] asserts that the parser read all of
+//! those keys. The list of keys, the parser and the JSON Schema therefore cannot diverge.
 
 use std::cell::Cell;
 use std::ops::Range;
@@ -20,9 +20,9 @@ pub(in crate::scenario) struct KeyItem<'a> {
     pub source: SourceText<'a>,
     pub key: &'a str,
     pub value: &'a DeValue<'a>,
-    /// In bytes of the parsed text.
+    /// The byte range of the value in the parsed text.
     pub span: Range<usize>,
-    /// Whether it is an element of the list under that key.
+    /// Whether the value is an element of the list stored under `key`.
     pub is_member: bool,
 }
 
@@ -31,7 +31,7 @@ impl<'a> KeyItem<'a> {
         self.source.mistake(&self.span, message)
     }
 
-    /// The value as written; of a string without its quotes.
+    /// Returns the value as it was written. For a string, the quotes are removed.
     pub(in crate::scenario) fn written(&self) -> &'a str {
         match self.value {
             DeValue::String(text) => text,
@@ -39,7 +39,7 @@ impl<'a> KeyItem<'a> {
         }
     }
 
-    /// The type of the value, for messages.
+    /// Describes the value and its type for error messages.
     pub(in crate::scenario) fn kind(&self) -> String {
         match self.value {
             DeValue::String(text) => format!("the string \"{text}\""),
@@ -70,7 +70,7 @@ impl<'a> KeyItem<'a> {
         }
     }
 
-    /// A whole number within inclusive bounds.
+    /// Returns the value as an integer between `low` and `high`, inclusive.
     pub(in crate::scenario) fn whole(&self, low: i64, high: i64) -> Read<i64> {
         let DeValue::Integer(number) = self.value else {
             return Err(self.wrong_type(&Shape::Whole(low, high).wanted()));
@@ -87,19 +87,19 @@ impl<'a> KeyItem<'a> {
 
     pub(in crate::scenario) fn seed(&self) -> Read<u64> {
         let DeValue::Integer(number) = self.value else { return Err(self.wrong_type(&Shape::Seed.wanted())) };
-        u64::from_str_radix(number.as_str(), number.radix()).map_err(|_| self.wrong_type("a whole number from 0 to 2^64 - 1"))
+        u64::from_str_radix(number.as_str(), number.radix()).map_err(|_| self.wrong_type("an integer from 0 to 2^64 - 1"))
     }
 
-    /// In parts per million.
+    /// Parses a percentage and returns it in parts per million.
     pub(in crate::scenario) fn percent(&self) -> Read<u32> {
         match self.value {
-            // From the text: most decimal fractions have no exact value as a float.
+            // Parse the source text, because most decimal fractions cannot be represented exactly as floats.
             DeValue::Integer(_) | DeValue::Float(_) => amount::percent(self.source.slice(&self.span)).map_err(|why| self.bad(why)),
             _ => Err(self.wrong_type(&Shape::Percent.wanted())),
         }
     }
 
-    /// In records per million seconds.
+    /// Parses a rate and returns it in records per million seconds.
     pub(in crate::scenario) fn rate(&self) -> Read<u64> {
         match self.value {
             DeValue::Integer(_) | DeValue::Float(_) => {
@@ -113,7 +113,7 @@ impl<'a> KeyItem<'a> {
         amount::time(self.text()?).map_err(|why| self.bad(why))
     }
 
-    /// In µs.
+    /// Parses a signed duration and returns it in microseconds.
     pub(in crate::scenario) fn shift(&self) -> Read<i64> {
         amount::shift(self.text()?).map_err(|why| self.bad(why))
     }
@@ -130,7 +130,7 @@ impl<'a> KeyItem<'a> {
         Ok(values.iter().map(item).collect())
     }
 
-    /// The entries of a table with any keys, in the order of the file.
+    /// Returns the entries of a table with arbitrary keys, in file order.
     pub(in crate::scenario) fn entries(&self) -> Read<Vec<TableEntry<'a>>> {
         match self.value {
             DeValue::Table(table) => Ok(entries(self.source, table)),
@@ -163,20 +163,20 @@ fn entries<'a>(source: SourceText<'a>, table: &'a DeTable<'a>) -> Vec<TableEntry
         TableEntry { key_span: key.span(), item }
     };
     let mut entries: Vec<_> = table.iter().map(entry).collect();
-    // By position and not by name: the first mistake in the file is the first that is reported.
+    // Sort by position rather than by name, so that the first error in the file is reported first.
     entries.sort_by_key(|entry| entry.key_span.start);
     entries
 }
 
-/// A table that has only keys of its specification, each with a value of the right shape.
+/// A table that has been validated against its specification, so every key is known and every value has the expected shape.
 #[derive(Debug)]
 pub(in crate::scenario) struct ReadTable<'a> {
     pub source: SourceText<'a>,
-    /// The header, or the whole table if it is written inline.
+    /// The span of the table's header, or of the entire table if it is written inline.
     pub span: Range<usize>,
     spec: &'static TableSpec,
     entries: Vec<TableEntry<'a>>,
-    /// A bit for each key of `spec` that the reader has used.
+    /// A bit set of the keys of `spec` that the parser has read.
     used: Cell<u64>,
 }
 
@@ -202,8 +202,8 @@ impl<'a> ReadTable<'a> {
         let missing = spec.keys.iter().find(|key| key.is_required && !opened.has(key.name));
         match missing {
             Some(key) => {
-                let missing = opened.bad(format!("{} needs `{}`", spec.title, key.name));
-                Err(missing.help(format!("{} It is {}.", key.doc, key.shape.wanted())))
+                let missing = opened.bad(format!("{} is missing the required key `{}`", spec.title, key.name));
+                Err(missing.help(format!("{} The value must be {}.", key.doc, key.shape.wanted())))
             }
             None => Ok(opened),
         }
@@ -217,7 +217,7 @@ impl<'a> ReadTable<'a> {
             Some(key) => unknown.help(format!("did you mean `{key}`?")),
             None => {
                 let keys: Vec<_> = self.spec.keys.iter().map(|key| format!("`{}`", key.name)).collect();
-                unknown.help(format!("its keys are {}", keys.join(", ")))
+                unknown.help(format!("the valid keys are {}", keys.join(", ")))
             }
         }
     }
@@ -226,22 +226,22 @@ impl<'a> ReadTable<'a> {
         self.source.mistake(&self.span, message)
     }
 
-    /// Whether the table has a key. This does not count as a use of it.
+    /// Returns whether the table contains `key`, without marking the key as read.
     pub(in crate::scenario) fn has(&self, key: &str) -> bool {
         self.entries.iter().any(|entry| entry.item.key == key)
     }
 
     pub(in crate::scenario) fn get(&self, key: &str) -> Option<KeyItem<'a>> {
         let index = self.spec.keys.iter().position(|spec| spec.name == key);
-        let index = index.expect("only keys of the specification are used");
-        // Also if the table does not have the key: `close` asks whether the reader would have used it.
+        let index = index.expect("the key is in the table's specification");
+        // Mark the key as read even if it is absent, because `close` checks that the parser handles every key.
         self.used.set(self.used.get() | 1 << index);
         self.entries.iter().find(|entry| entry.item.key == key).map(|entry| entry.item.clone())
     }
 
-    /// The value of a required key.
+    /// Returns the value of a required key.
     pub(in crate::scenario) fn need(&self, key: &str) -> KeyItem<'a> {
-        self.get(key).expect("`open` refused the table without its required keys")
+        self.get(key).expect("`open` rejects a table that lacks a required key")
     }
 
     pub(in crate::scenario) fn or<T>(&self, key: &str, default: T, read: impl FnOnce(&KeyItem<'a>) -> Read<T>) -> Read<T> {
@@ -252,10 +252,10 @@ impl<'a> ReadTable<'a> {
         self.or(key, Vec::new(), |item| item.tables(spec))
     }
 
-    /// Asserts that the reader has used every key that the table may have.
+    /// Asserts that the parser has read every key in the table's specification.
     pub(in crate::scenario) fn close(&self) {
         for (index, key) in self.spec.keys.iter().enumerate() {
-            assert!(self.used.get() & 1 << index != 0, "the reader ignores the key `{}` of {}", key.name, self.spec.title);
+            assert!(self.used.get() & 1 << index != 0, "the parser ignores the key `{}` of {}", key.name, self.spec.title);
         }
     }
 }
@@ -264,17 +264,17 @@ pub(in crate::scenario) fn parse<'a>(source: SourceText<'a>) -> Read<Spanned<DeT
     DeTable::parse(source.text).map_err(|error| syntax(source, &error))
 }
 
-/// The mistake for an error of the TOML parser.
+/// Converts a TOML syntax error to a scenario error.
 pub(in crate::scenario) fn syntax(source: SourceText<'_>, error: &toml::de::Error) -> ScenarioError {
     let span = error.span().unwrap_or(0..0);
-    let wrong = source.mistake(&span, format!("this is not TOML: {}", error.message()));
-    // What a word processor or a web page makes of ordinary characters looks the same, or nearly.
+    let wrong = source.mistake(&span, format!("invalid TOML: {}", error.message()));
+    // Word processors and web pages replace quotes and spaces with characters that look almost identical.
     let line = source.text.lines().nth(usize::try_from(wrong.line.saturating_sub(1)).unwrap_or(0)).unwrap_or_default();
     let odd = line.chars().find(|letter| matches!(letter, '“' | '”' | '„' | '‟' | '‘' | '’' | '«' | '»') || is_odd_space(*letter));
     match odd {
         Some(space) if is_odd_space(space) => wrong
-            .help(format!("this line has a no-break or other special space (U+{:04X}): write an ordinary one", u32::from(space))),
-        Some(quote) => wrong.help(format!("`{quote}` is a typographic quote: write \" instead")),
+            .help(format!("this line contains a non-breaking or other special space (U+{:04X}); replace it with a regular space", u32::from(space))),
+        Some(quote) => wrong.help(format!("`{quote}` is a typographic quote; use \" instead")),
         None => wrong,
     }
 }

@@ -1,148 +1,154 @@
-//! The tables of faults: `[[faults]]`, `[chaos]` and `[[choices]]`.
+//! The tables that define faults: `[[faults]]`, `[chaos]` and `[[choices]]`.
 
 use crate::scenario::format::shape::{Shape, TableSpec, may, must};
 use crate::scenario::reader::disk_faults::{DISK_WORDS, FILE_FORM};
 use crate::scenario::reader::messages::MESSAGE_WORDS;
 
-/// The largest drift in parts per million.
+/// The maximum clock drift in parts per million.
 pub(in crate::scenario) const DRIFT_MAX: i64 = 500_000;
 pub(in crate::scenario) const TIMES_MAX: i64 = 1_000_000;
 
 pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
     title: "[[faults]]",
-    doc: "A fault: when it strikes, one action, and how it ends.",
+    doc: "A fault, which consists of a trigger, exactly one action and an optional end.",
     keys: &[
-        may("at", Shape::Time, "The time."),
+        may("at", Shape::Time, "The time at which the fault fires."),
         may("after", Shape::Text, crate::scenario::reader::trigger::FORMS),
-        may("delay-after", Shape::Time, "The time between that event and the fault. Default: 0s."),
+        may("delay-after", Shape::Time, "The delay between the `after` event and the fault. Default: 0s."),
         may("crash", Shape::Side, "Kills these processes. All written data survives."),
-        may("power-off", Shape::Side, "Cuts the power of these servers. Data that was not synced is lost."),
-        may("replace-disk", Shape::Side, "Cuts the power of these servers and replaces their disks."),
-        may("shutdown", Shape::Side, "Begins the controlled shutdown of these servers, or closes these consumers."),
-        may("restart-after", Shape::Time, "The time between the end of the processes and their restart. Default: never."),
-        may("rolling-restart", Shape::Truth, "Restarts all servers, one after the other, with a controlled shutdown."),
-        may("pause-between", Shape::Time, "The pause between two servers of a rolling restart. Default: 0s."),
-        may("restart", Shape::Side, "Starts processes that are down."),
+        may("power-off", Shape::Side, "Powers off these servers. Data that was not synced is lost."),
+        may("replace-disk", Shape::Side, "Powers off these servers and replaces their disks."),
+        may("shutdown", Shape::Side, "Starts a controlled shutdown of these servers, or closes these consumers."),
+        may("restart-after", Shape::Time, "The delay between a process stopping and its restart. Default: the process is never restarted."),
+        may("rolling-restart", Shape::Truth, "Restarts all servers one at a time, using controlled shutdowns."),
+        may("pause-between", Shape::Time, "The delay between servers in a rolling restart. Default: 0s."),
+        may("restart", Shape::Side, "Restarts these processes if they are down."),
         may("pause", Shape::Side, "Pauses these processes."),
-        may("resume-after", Shape::Time, "When the paused processes continue."),
-        may("cut", Shape::Pair(&Shape::Side), "Drops all messages between two sides."),
-        may("one-way", Shape::Truth, "Whether only messages from the first side to the second are dropped. Default: false."),
-        may("flap-every", Shape::Time, "The cut comes and goes: it lasts for so long, then the links are whole for so long."),
-        may("loss", Shape::Table(&SHARE), "Loses messages."),
+        may("resume-after", Shape::Time, "The time after which the paused processes resume."),
+        may("cut", Shape::Pair(&Shape::Side), "Creates a network partition that drops all messages between two sides."),
+        may("one-way", Shape::Truth, "Whether to drop only the messages from the first side to the second side. Default: false."),
+        may("flap-every", Shape::Time, "Makes the network partition intermittent, so that the links alternate between down and up at this interval."),
+        may("loss", Shape::Table(&SHARE), "Drops a percentage of messages."),
         may("delay", Shape::Table(&SLOW), "Delays messages."),
-        may("duplicate", Shape::Table(&SHARE), "Delivers requests twice."),
+        may("duplicate", Shape::Table(&SHARE), "Delivers a percentage of requests twice."),
         may("response", Shape::Text, crate::scenario::reader::answers::FORM).formerly("answer"),
-        may("clock-jump", Shape::Table(&JUMP), "Moves a wall clock."),
+        may("clock-jump", Shape::Table(&JUMP), "Moves a process's wall clock forward or backward."),
         may("clock-drift", Shape::Table(&DRIFT), "Changes the rate of a process's clocks."),
-        may("disk", Shape::Table(&DISK_FAULT), "Makes disks fail."),
-        may("lose-file", Shape::Table(&LOSE_FILE), "Removes files from the disk of a server that is down."),
-        may("revoke", Shape::Text, "Takes a right of [[users]] away: \"shop write topic orders\". At the end it is given back."),
+        may("disk", Shape::Table(&DISK_FAULT), "Injects disk failures."),
+        may("lose-file", Shape::Table(&LOSE_FILE), "Deletes files from the disk of a server that is down."),
+        may("revoke", Shape::Text, "Revokes a permission granted in [[users]], such as \"shop write topic orders\". The permission is restored \
+         when the fault ends."),
         may(
             "change-password",
             Shape::Text,
-            "Changes the password of this user in the cluster. At the end its clients get the new one.",
+            "Changes this user's password in the cluster. The user's clients receive the new password when the fault \
+             ends.",
         ),
         may(
             "renew-certificate",
             Shape::Text,
-            "Gives new certificates, valid from now on, to those that `of` of [[certificates]] can name.",
+            "Issues new certificates that are valid from the time of the fault. The value has the same syntax as `of` in \
+             [[certificates]].",
         ),
         may(
             "heal-after",
             Shape::Time,
-            "When a cut, loss, delay, duplication, drift, or a fault of disks, answers, rights or passwords ends.",
+            "The duration of a cut, loss, delay, duplication or clock drift, or of a disk, response, permission or \
+             password fault.",
         ),
-        may("heal", Shape::Words(&["never"]), "The fault or the pause never ends."),
+        may("heal", Shape::Words(&["never"]), "Declares that the fault or pause never ends."),
     ],
 };
 
 pub(in crate::scenario) const SHARE: TableSpec = TableSpec {
-    title: "a loss or duplication",
-    doc: "The messages from one side to the other, and the share that is struck.",
+    title: "`loss` or `duplicate`",
+    doc: "Selects the messages from one side to the other, and the percentage of them that the fault affects.",
     keys: &[
-        must("from", Shape::Side, "The senders."),
-        must("to", Shape::Side, "The receivers."),
-        must("percent", Shape::Percent, "The share in percent."),
-        may("api", Shape::Words(MESSAGE_WORDS), "Only messages of this API. Default: all."),
-        may("responses", Shape::Truth, "The responses of that API instead of the requests. Default: false."),
+        must("from", Shape::Side, "The processes that send the messages."),
+        must("to", Shape::Side, "The processes that receive the messages."),
+        must("percent", Shape::Percent, "The percentage of messages to affect."),
+        may("api", Shape::Words(MESSAGE_WORDS), "Restricts the fault to the messages of this API. Default: all APIs."),
+        may("responses", Shape::Truth, "Whether to affect the responses of `api` instead of its requests. Default: false."),
     ],
 };
 
 pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
     title: "`delay`",
-    doc: "The messages from one side to the other, and their delay.",
+    doc: "Selects the messages from one side to the other, and sets their delay.",
     keys: &[
-        must("from", Shape::Side, "The senders."),
-        must("to", Shape::Side, "The receivers."),
-        must("by", Shape::Time, "The delay."),
-        may("up-to", Shape::Time, "Each message is delayed by another time, from `by` to this. Default: all by the same."),
-        may("api", Shape::Words(MESSAGE_WORDS), "Only messages of this API. Default: all."),
-        may("responses", Shape::Truth, "The responses of that API instead of the requests. Default: false."),
+        must("from", Shape::Side, "The processes that send the messages."),
+        must("to", Shape::Side, "The processes that receive the messages."),
+        must("by", Shape::Time, "The delay to add to each message."),
+        may("up-to", Shape::Time, "Delays each message by a random time between `by` and this value. Default: every message is delayed by `by`."),
+        may("api", Shape::Words(MESSAGE_WORDS), "Restricts the fault to the messages of this API. Default: all APIs."),
+        may("responses", Shape::Truth, "Whether to affect the responses of `api` instead of its requests. Default: false."),
     ],
 };
 
 pub(in crate::scenario) const JUMP: TableSpec = TableSpec {
     title: "`clock-jump`",
-    doc: "A wall clock that jumps.",
-    keys: &[must("process", Shape::Target, "The process."), must("by", Shape::Shift, "The jump: \"2h\", \"-2h\".")],
+    doc: "A sudden change of a process's wall clock.",
+    keys: &[must("process", Shape::Target, "The process whose clock jumps."), must("by", Shape::Shift, "The amount by which the clock jumps, such as \"2h\" or \"-2h\".")],
 };
 
 pub(in crate::scenario) const DRIFT: TableSpec = TableSpec {
     title: "`clock-drift`",
-    doc: "Clocks that run too fast or too slow.",
+    doc: "Makes a process's clocks run too fast or too slow.",
     keys: &[
-        must("process", Shape::Target, "The process."),
-        must("ppm", Shape::Whole(-DRIFT_MAX, DRIFT_MAX), "How much too fast the clocks run, in parts per million."),
+        must("process", Shape::Target, "The process whose clocks drift."),
+        must("ppm", Shape::Whole(-DRIFT_MAX, DRIFT_MAX), "The drift in parts per million. A positive value makes the clocks run fast."),
     ],
 };
 
 pub(in crate::scenario) const DISK_FAULT: TableSpec = TableSpec {
     title: "`disk`",
-    doc: "Disks that fail.",
+    doc: "A disk failure on one or more servers.",
     keys: &[
-        must("of", Shape::Side, "The servers."),
+        must("of", Shape::Side, "The servers whose disks fail."),
         must("fault", Shape::Words(DISK_WORDS), "The kind of failure."),
         may("file", Shape::Text, FILE_FORM),
-        may("times", Shape::Whole(1, TIMES_MAX), "The number of calls that fail. Default: all until `heal-after`."),
-        may("stall", Shape::Time, "The additional time of a stalled call. Default: 500ms."),
+        may("times", Shape::Whole(1, TIMES_MAX), "The number of disk operations that fail. Default: all operations until `heal-after`."),
+        may("stall", Shape::Time, "The extra latency of a stalled disk operation. Default: 500ms."),
     ],
 };
 
 pub(in crate::scenario) const LOSE_FILE: TableSpec = TableSpec {
     title: "`lose-file`",
     doc: "Files that are missing when their server restarts.",
-    keys: &[must("of", Shape::Target, "The server."), must("file", Shape::Text, FILE_FORM)],
+    keys: &[must("of", Shape::Target, "The server that loses the files."), must("file", Shape::Text, FILE_FORM)],
 };
 
 pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
     title: "[chaos]",
-    doc: "Random faults, within what Kafka promises to survive.",
+    doc: "Random faults, limited to those that Kafka is designed to tolerate.",
     keys: &[
-        may("from", Shape::Time, "The start. Default: 0s."),
-        must("until", Shape::Time, "The end of the last fault."),
-        must("every", Shape::Time, "The mean time between two faults."),
-        must("lasts", Shape::Pair(&Shape::Time), "The shortest and the longest duration of a fault."),
+        may("from", Shape::Time, "The time at which random faults start. Default: 0s."),
+        must("until", Shape::Time, "The time by which all random faults have ended."),
+        must("every", Shape::Time, "The mean interval between faults."),
+        must("lasts", Shape::Pair(&Shape::Time), "The minimum and maximum duration of a fault."),
         must(
             "kinds",
             Shape::List(&Shape::Words(crate::scenario::CHAOS_KINDS)),
-            "The kinds to draw from. A kind that is listed twice is drawn twice as often.",
+            "The kinds of fault to choose from. A kind that is listed twice is chosen twice as often.",
         ),
         may(
             "protect",
             Shape::Words(&["last-copy", "none"]),
-            "Which disks lose nothing: that with the last in-sync copy of a partition, or with \"none\" only where the partition has several \
-             replicas. Default: \"last-copy\".",
+            "The disks to protect from data loss. \"last-copy\" protects any disk that holds the last in-sync replica of \
+             a partition. \"none\" protects such a disk only if the partition has several replicas. Default: \
+             \"last-copy\".",
         ).formerly("spare"),
         may(
             "swarm",
             Shape::Truth,
-            "Whether each seed leaves out some of the kinds, and some clients. Such runs come into more situations. Default: false.",
+            "Whether each seed omits some kinds of fault and some clients (swarm testing). Such runs reach a wider range \
+             of states. Default: false.",
         ),
     ],
 };
 
 pub(in crate::scenario) const CHOICE: TableSpec = TableSpec {
     title: "[[choices]]",
-    doc: "A choice with a pinned answer.",
-    keys: &[must("pin", Shape::Text, "The choice in the form of --choose: \"loss b2->b3 fetch-response #17 = drop\".")],
+    doc: "A random choice with a fixed outcome.",
+    keys: &[must("pin", Shape::Text, "The choice and its outcome in the syntax of --choose, such as \"loss b2->b3 fetch-response #17 = drop\".")],
 };

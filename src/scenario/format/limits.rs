@@ -1,19 +1,19 @@
-//! The limits of a whole scenario. Those of single keys are in `tables`.
+//! The limits that apply to a scenario as a whole. The limits of individual keys are in `tables`.
 //!
-//! A scenario within the limits runs on a developer's machine. `book/src/scenario-format.md` lists them.
+//! A scenario within these limits can run on a developer's machine. The limits are documented in `book/src/scenario-format.md`.
 
 use crate::controller::CLUSTER_PARTITIONS_MAX;
 use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
 use crate::scenario::parts::model::Scenario;
 
-/// Of the loads of all producers together.
+/// The maximum number of records that the loads of all producers may generate in total.
 const RECORDS_MAX: u64 = 10_000_000;
-/// The values of those records in all replicas.
+/// The maximum total size of the generated values across all replicas, in bytes.
 const BYTES_MAX: u64 = 4 << 30;
-/// Every question is followed through all events of a run.
+/// The maximum number of guide stops. The limit exists because each question is evaluated at every event of a run.
 const MOMENTS_MAX: usize = 1_000;
-/// Random faults: the trace numbers them with 15 bits.
+/// The maximum number of faults. The trace identifies a random fault by a 15-bit index.
 pub(crate) const FAULTS_MAX: usize = 0x8000;
 
 pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> Read<()> {
@@ -24,20 +24,20 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
     };
     let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
     if partitions > CLUSTER_PARTITIONS_MAX {
-        return refuse("topics", format!("{partitions} partitions are too many"), "a run has at most 50,000");
+        return refuse("topics", format!("too many partitions ({partitions})"), "a run can have at most 50,000 partitions");
     }
     if scenario.faults.len() > FAULTS_MAX {
-        let what = format!("{} faults are too many", scenario.faults.len());
-        return refuse("faults", what, "a run has at most 32,768");
+        let what = format!("too many faults ({})", scenario.faults.len());
+        return refuse("faults", what, "a run can have at most 32,768 faults");
     }
     if scenario.guide.len() > MOMENTS_MAX {
-        return refuse("guide", format!("{} moments are too many", scenario.guide.len()), "a guide has at most 1,000");
+        return refuse("guide", format!("too many guide stops ({})", scenario.guide.len()), "a guide can have at most 1,000 stops");
     }
     if let Some(chaos) = &scenario.chaos {
         let faults = chaos.until.since(chaos.from).0 / chaos.every.0.max(1);
-        // This is the mean number. If a run draws more than the limit, `Faults::may_add_random` ends the series.
+        // `faults` is only the expected number. If a run reaches the limit, `Faults::may_add_random` stops generating faults.
         if faults > FAULTS_MAX as u64 {
-            let what = format!("this would draw {faults} faults, and a run has at most 32,768");
+            let what = format!("[chaos] would generate about {faults} faults, but the limit is 32,768");
             return refuse("chaos", what, "increase `every`, or choose an earlier `until`");
         }
     }
@@ -52,12 +52,12 @@ pub(in crate::scenario) fn check(root: &ReadTable<'_>, scenario: &Scenario) -> R
         bytes = bytes.saturating_add(sent.saturating_mul(u64::from(load.value_bytes)).saturating_mul(copies));
     }
     if records > RECORDS_MAX {
-        let what = format!("the loads send {records} records, and a run has at most 10,000,000");
-        return refuse("producers", what, "lower a `rate`, or choose an earlier `until`");
+        let what = format!("the loads would send {records} records, but the limit is 10,000,000");
+        return refuse("producers", what, "reduce a `rate`, or choose an earlier `until`");
     }
     if bytes > BYTES_MAX {
-        let what = format!("the loads write {} MiB in all replicas, and a run has at most 4,096 MiB", bytes >> 20);
-        return refuse("producers", what, "lower `value-bytes`, or send fewer records");
+        let what = format!("the loads would write {} MiB across all replicas, but the limit is 4,096 MiB", bytes >> 20);
+        return refuse("producers", what, "reduce `value-bytes`, or send fewer records");
     }
     Ok(())
 }

@@ -1,4 +1,5 @@
-//! The format of scenario files: all keys with the shapes of their values, the JSON Schema that follows from them, and texts with places.
+//! The scenario file format. This module defines every key and the shape of its value, generates the JSON Schema, and tracks source
+//! locations.
 
 pub(super) mod canonical;
 pub(super) mod client_tables;

@@ -1,28 +1,31 @@
-//! The tables of places: `[[regions]]` and `[line]`.
+//! The tables that define locations: `[[regions]]` and `[line]`.
 
 use crate::scenario::format::shape::{Shape, TableSpec, may, must};
 use crate::scenario::format::tables::NAME;
 
 pub(in crate::scenario) const REGION: TableSpec = TableSpec {
     title: "[[regions]]",
-    doc: "Machines that are near to each other. The name of the region is their rack, and a target of faults.",
+    doc: "A group of servers and clients that are located close together. The region's name is their rack, and faults \
+     can use it as a target.",
     keys: &[
-        must("name", NAME, "The name: west."),
-        must("machines", Shape::List(&Shape::Text), "Its servers and clients: [\"b1\", \"k1\", \"shop\"]."),
+        must("name", NAME, "The region's name, such as west."),
+        must("machines", Shape::List(&Shape::Text), "The servers and clients in the region, such as [\"b1\", \"k1\", \"shop\"]."),
         may(
             "distance",
             Shape::Times,
-            "The round trip to other regions, as ping measures it: { east = \"70ms\" }. One of two regions names it.",
+            "The round-trip time to each other region, as measured by ping, such as { east = \"70ms\" }. Only one region \
+             of each pair needs to specify it.",
         ),
     ],
 };
 
 pub(in crate::scenario) const LINE: TableSpec = TableSpec {
     title: "[line]",
-    doc: "The line to the other cluster of `tribunal serve west.toml east.toml`. The names of both are targets of faults.",
+    doc: "The link to the other cluster in `tribunal serve west.toml east.toml`. Faults can use both cluster names as \
+     targets.",
     keys: &[
         must("to", NAME, "The name of the other cluster."),
-        may("distance", Shape::Time, "The round trip. Default: what the other cluster's file says, else 0s."),
-        may("from", NAME, "The name of this cluster; saved sessions have it. Default: that of the scenario."),
+        may("distance", Shape::Time, "The round-trip time between the clusters. Default: the value in the other cluster's file, or otherwise 0s."),
+        may("from", NAME, "The name of this cluster, which saved sessions specify explicitly. Default: the scenario's name."),
     ],
 };

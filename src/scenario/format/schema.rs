@@ -1,5 +1,5 @@
-//! The JSON Schema (draft 2020-12) of scenario files, for editors. It is made from the tables that the reader uses, and from the
-//! lists of Kafka's keys.
+//! Generates the JSON Schema (draft 2020-12) of scenario files, for use in editors. The schema is built from the parser's table
+//! specifications and from the lists of Kafka configuration keys.
 
 use std::fmt::Write as _;
 
@@ -7,19 +7,19 @@ use crate::config::{Key, Owner};
 use crate::scenario::format::shape::{KeySpec, Shape, TableSpec};
 use crate::scenario::format::tables::SCENARIO;
 
-/// The JSON Schema of scenario files.
+/// Returns the JSON Schema of scenario files.
 #[must_use]
 pub fn schema() -> String {
-    let Json::Object(mut members) = table(&SCENARIO) else { unreachable!("a table is an object") };
+    let Json::Object(mut members) = table(&SCENARIO) else { unreachable!("the schema of a table is an object") };
     members.insert(0, ("$schema".to_owned(), text("https://json-schema.org/draft/2020-12/schema")));
-    members.insert(1, ("title".to_owned(), text("Scenario of Tribunal")));
+    members.insert(1, ("title".to_owned(), text("Tribunal scenario")));
     let mut out = String::new();
     Json::Object(members).write(&mut out, 0);
     out.push('\n');
     out
 }
 
-/// The JSON values that a schema needs.
+/// The subset of JSON values that the schema uses.
 enum Json {
     Text(String),
     Whole(i64),
@@ -155,14 +155,15 @@ fn value(shape: Shape) -> Json {
     }
 }
 
-/// Kafka's keys of one owner: the modelled ones with their defaults, the others without effect.
+/// Returns the schema for the Kafka configuration keys of `owner`. Modeled keys are described with their defaults, and the other
+/// keys are marked as having no effect.
 fn config(owner: Owner) -> Json {
     let modelled = owner.keys().iter().map(|key| (key.name.to_owned(), described(&sentence(key), scalar())));
     let synonyms = owner.synonyms().iter().map(|synonym| {
-        let doc = format!("The default of {} for topics.", synonym.topic);
+        let doc = format!("The default value of {} for topics.", synonym.topic);
         (synonym.server.to_owned(), described(&doc, scalar()))
     });
-    let known = owner.known().iter().map(|name| ((*name).to_owned(), described("Has no effect in this simulation.", scalar())));
+    let known = owner.known().iter().map(|name| ((*name).to_owned(), described("This key has no effect in the simulator.", scalar())));
     object([
         ("type", text("object")),
         ("additionalProperties", Json::Truth(false)),
@@ -175,7 +176,7 @@ fn sentence(key: &Key) -> String {
     if key.kafka == key.fast {
         return format!("{doc} Default: {}.", key.kafka);
     }
-    format!("{doc} Default: {} (fast: {}).", key.kafka, key.fast)
+    format!("{doc} Default: {} (fast profile: {}).", key.kafka, key.fast)
 }
 
 fn scalar() -> Json {

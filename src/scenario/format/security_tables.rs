@@ -1,36 +1,39 @@
-//! The tables of security: `[[users]]` and `[[certificates]]`.
+//! The tables that configure security: `[[users]]` and `[[certificates]]`.
 
 use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 
-/// A setting has them in one string, with semicolons.
+/// The shape of a list of ACLs. In a setting, the ACLs are written as one semicolon-separated string.
 const RIGHTS: Shape = Shape::Either(&[Shape::Text, Shape::List(&Shape::Text)]);
 
-/// The key of all tables of clients.
-pub(in crate::scenario) const CLIENT_USER: KeySpec = may("user", Shape::Text, "Who it is: one of [[users]]. Default: ANONYMOUS.");
+/// The `user` key, which every kind of client table has.
+pub(in crate::scenario) const CLIENT_USER: KeySpec = may("user", Shape::Text, "The user from [[users]] that the client authenticates as. Default: ANONYMOUS.");
 
 pub(in crate::scenario) const USER: TableSpec = TableSpec {
     title: "[[users]]",
-    doc: "A user and its rights. With any user the cluster has an authorizer.",
+    doc: "A user and the user's permissions. Defining any user enables the cluster's authorizer.",
     keys: &[
-        must("name", Shape::Text, "Its name; `*` for rights of everybody."),
+        must("name", Shape::Text, "The user's name, or `*` for permissions that apply to all users."),
         may(
             "acls",
             RIGHTS,
-            "What ACLs allow it: \"write topic orders\", \"read,describe group pack*\", \"create cluster\", \
-             \"write transactional-id t1 from 10.0.0.7\".",
+            "The operations that the user is allowed to perform, such as \"write topic orders\", \"read,describe group \
+             pack*\", \"create cluster\" or \"write transactional-id t1 from 10.0.0.7\".",
         )
         .formerly("may"),
-        may("deny-acls", RIGHTS, "What ACLs deny it, in the same form. They win over all that allow.").formerly("may-not"),
-        may("super", Shape::Truth, "Whether it may do everything (`super.users`). Default: false."),
+        may("deny-acls", RIGHTS, "The operations that the user is denied, in the same syntax as `acls`. A deny ACL takes precedence over any \
+         allow ACL.").formerly("may-not"),
+        may("super", Shape::Truth, "Whether the user is a super user (`super.users`), who may perform any operation. Default: false."),
     ],
 };
 
 pub(in crate::scenario) const CERTIFICATE: TableSpec = TableSpec {
     title: "[[certificates]]",
-    doc: "When certificates are valid. Each end of a new connection judges that of the other by its own clock.",
+    doc: "The validity period of a certificate. When a connection is established, each side checks the peer's \
+     certificate against its own clock.",
     keys: &[
-        must("of", Shape::Text, "A server, `brokers`, `controllers`, `servers`, or a user, who then logs in with it."),
-        may("from", Shape::Shift, "Its beginning, as a time since the start of the run. Default: \"-365d\"."),
-        may("until", Shape::Shift, "Its end, likewise. Default: \"365d\"."),
+        must("of", Shape::Text, "The certificate's holder: a server, `brokers`, `controllers`, `servers` or a user. A user with a certificate \
+         uses it to authenticate."),
+        may("from", Shape::Shift, "The start of the validity period, relative to the start of the run. Default: \"-365d\"."),
+        may("until", Shape::Shift, "The end of the validity period, relative to the start of the run. Default: \"365d\"."),
     ],
 };

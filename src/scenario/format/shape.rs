@@ -1,4 +1,4 @@
-//! The shapes of values. The type checks of the reader and the JSON Schema are both made from them.
+//! The shapes that values can have. Both the parser's type checks and the JSON Schema are derived from these shapes.
 
 use toml::de::DeValue;
 
@@ -11,13 +11,13 @@ use crate::scenario::reader::amount;
 pub(in crate::scenario) enum Shape {
     Text,
     Words(&'static [&'static str]),
-    /// A whole number within inclusive bounds.
+    /// An integer within inclusive bounds.
     Whole(i64, i64),
-    /// An unsigned number of 64 bits.
+    /// An unsigned 64-bit integer.
     Seed,
-    /// A percentage, whole or decimal.
+    /// A percentage, written as an integer or a decimal.
     Percent,
-    /// Records per second, whole or decimal.
+    /// A number of records per second, written as an integer or a decimal.
     Rate,
     Truth,
     /// A time such as `"400ms"`.
@@ -26,29 +26,29 @@ pub(in crate::scenario) enum Shape {
     Shift,
     /// A process or a role.
     Target,
-    /// A process, a role, or a list of them.
+    /// A process, a role, or a list of processes and roles.
     Side,
     List(&'static Shape),
-    /// A list of exactly two.
+    /// A list of exactly two elements.
     Pair(&'static Shape),
     Table(&'static TableSpec),
     Tables(&'static TableSpec),
     Either(&'static [Shape]),
-    /// A table with Kafka's keys of this owner; values are strings, numbers or booleans.
+    /// A table of this owner's Kafka configuration keys. The values are strings, numbers or booleans.
     Config(Owner),
-    /// A table with keys of `--set`; values are strings, numbers or booleans.
+    /// A table whose keys use the syntax of `--set`. The values are strings, numbers or booleans.
     Settings,
-    /// A table with names of counts, each with a comparison such as `"<= 2"`.
+    /// A table that maps the names of counts to comparisons such as `"<= 2"`.
     Counts,
-    /// A table with names of places, each with a time.
+    /// A table that maps the names of regions or clusters to times.
     Times,
 }
 
 #[derive(Debug)]
 pub(in crate::scenario) struct TableSpec {
-    /// The name in messages: `[[faults]]`.
+    /// The table's name in error messages, such as `[[faults]]`.
     pub title: &'static str,
-    /// One sentence for the schema and for messages.
+    /// The description used in the schema and in error messages.
     pub doc: &'static str,
     pub keys: &'static [KeySpec],
 }
@@ -58,9 +58,9 @@ pub(in crate::scenario) struct KeySpec {
     pub name: &'static str,
     pub shape: Shape,
     pub is_required: bool,
-    /// One sentence for the schema and for messages.
+    /// The description used in the schema and in error messages.
     pub doc: &'static str,
-    /// The name of the key in earlier releases. The reader accepts it, but messages and documentation do not mention it.
+    /// The name of the key in earlier releases. The parser accepts it, but messages and documentation do not mention it.
     pub former_name: Option<&'static str>,
 }
 
@@ -75,25 +75,25 @@ impl KeySpec {
     }
 }
 
-/// An optional key.
+/// Defines an optional key.
 pub(in crate::scenario) const fn may(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
     KeySpec { name, shape, is_required: false, doc, former_name: None }
 }
 
-/// A required key.
+/// Defines a required key.
 pub(in crate::scenario) const fn must(name: &'static str, shape: Shape, doc: &'static str) -> KeySpec {
     KeySpec { name, shape, is_required: true, doc, former_name: None }
 }
 
 impl Shape {
-    /// The shape in words, for messages.
+    /// Describes the shape for error messages.
     pub(in crate::scenario) fn wanted(self) -> String {
         match self {
             Self::Text => "a string".to_owned(),
             Self::Words(words) => listed(words),
-            Self::Whole(low, i64::MAX) => format!("a whole number of at least {low}"),
-            Self::Whole(low, high) => format!("a whole number from {low} to {high}"),
-            Self::Seed => "a whole number such as 0x2A17".to_owned(),
+            Self::Whole(low, i64::MAX) => format!("an integer of at least {low}"),
+            Self::Whole(low, high) => format!("an integer from {low} to {high}"),
+            Self::Seed => "an integer such as 0x2A17".to_owned(),
             Self::Percent => "a percentage such as 5 or 0.25".to_owned(),
             Self::Rate => amount::RATE.to_owned(),
             Self::Truth => "true or false".to_owned(),
@@ -101,15 +101,15 @@ impl Shape {
             Self::Shift => "a time such as \"400ms\" or \"-2h\"".to_owned(),
             Self::Target => "a process or a role".to_owned(),
             Self::Side => "a process, a role or a list of them".to_owned(),
-            Self::List(of) => format!("a list, each {}", of.wanted()),
-            Self::Pair(of) => format!("a list of two, each {}", of.wanted()),
+            Self::List(of) => format!("a list in which each element is {}", of.wanted()),
+            Self::Pair(of) => format!("a list of two elements, each of which is {}", of.wanted()),
             Self::Table(_) | Self::Config(_) | Self::Settings | Self::Counts | Self::Times => "a table".to_owned(),
             Self::Tables(_) => "a list of tables".to_owned(),
             Self::Either(shapes) => shapes.iter().map(|shape| shape.wanted()).collect::<Vec<_>>().join(", or "),
         }
     }
 
-    /// Whether a value has the right TOML type. This decides which alternative of `Either` applies.
+    /// Returns whether `value` has the TOML type of this shape. The result also selects the alternative of `Either` that applies.
     pub(in crate::scenario) fn is_type_of(self, value: &DeValue<'_>) -> bool {
         match self {
             Self::Text | Self::Words(_) | Self::Time | Self::Shift | Self::Target => matches!(value, DeValue::String(_)),
@@ -123,7 +123,7 @@ impl Shape {
         }
     }
 
-    /// Errors: the value has another shape. The keys of tables are checked when the table is opened.
+    /// Returns an error if `item` does not have this shape. The keys of a table are checked later, when the table is opened.
     pub(in crate::scenario) fn check(self, item: &KeyItem<'_>) -> Read<()> {
         if !self.is_type_of(item.value) {
             return Err(item.wrong_type(&self.wanted()));
@@ -145,7 +145,7 @@ impl Shape {
             Self::Pair(of) => {
                 let items = item.items()?;
                 if items.len() != 2 {
-                    return Err(item.bad(format!("`{}` must be {}, not a list of {}", item.key, self.wanted(), items.len())));
+                    return Err(item.bad(format!("`{}` must be {}, not a list of length {}", item.key, self.wanted(), items.len())));
                 }
                 items.iter().try_for_each(|each| of.check(each))
             }
@@ -174,7 +174,7 @@ fn check_word(item: &KeyItem<'_>, words: &[&str]) -> Read<()> {
     Err(wrong.help(advice))
 }
 
-/// `"a"`, or `one of "a", "b"`.
+/// Formats the allowed values, such as `"a"` or `one of "a", "b"`.
 fn listed(words: &[&str]) -> String {
     let quoted: Vec<_> = words.iter().map(|word| format!("\"{word}\"")).collect();
     if quoted.len() == 1 { quoted.concat() } else { format!("one of {}", quoted.join(", ")) }

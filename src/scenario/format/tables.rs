@@ -1,4 +1,5 @@
-//! The tables of the format and their keys. The reader refuses all other keys, and the JSON Schema is made from this list.
+//! The tables of the scenario format and their keys. The parser rejects any other key, and the JSON Schema is generated from these
+//! definitions.
 
 use crate::config::{Owner, Release, Variants};
 use crate::ids::BrokerSet;
@@ -10,24 +11,25 @@ use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 use crate::scenario::reader::expect::CHECKS;
 use crate::scenario::reader::guide::GUIDE;
 
-/// The largest number of partitions of a topic.
+/// The maximum number of partitions in a topic.
 pub(in crate::scenario) const PARTITIONS_MAX: i64 = 10_000;
-/// More voters make a quorum slower and hardly safer.
+/// The maximum number of voters. Additional voters make a quorum slower but barely safer.
 const VOTERS_MAX: i64 = 7;
 pub(in crate::scenario) const NAME: Shape = Shape::Text;
 const TIMES: Shape = Shape::Pair(&Shape::Time);
-/// The newest edition of the format.
+/// The latest edition of the scenario format.
 pub(in crate::scenario) const EDITION_MAX: i64 = 2;
-const COUNTS: &str = "Expected counts: { elections = \"<= 2\" }.";
+const COUNTS: &str = "The expected counts, such as { elections = \"<= 2\" }.";
 const CHECK_NAMES: Shape = Shape::List(&Shape::Words(CHECKS));
-const HOLDS: &str = "Checks that must hold although the settings do not promise them.";
+const HOLDS: &str = "The checks that must pass even though the settings do not guarantee them.";
 
 pub(in crate::scenario) const VARY: TableSpec = TableSpec {
     title: "[[vary]]",
-    doc: "A setting that is drawn for each seed.",
+    doc: "A setting whose value is chosen randomly for each seed.",
     keys: &[
-        must("setting", Shape::Text, "The setting in the form of --set: `producer.p1.acks`."),
-        must("values", Shape::List(&VALUE), "The values to draw from. One that excludes an earlier draw is left out."),
+        must("setting", Shape::Text, "The name of the setting in the syntax of --set, such as `producer.p1.acks`."),
+        must("values", Shape::List(&VALUE), "The values to choose from. The setting is skipped if the chosen value conflicts with an earlier random \
+         setting."),
     ],
 };
 
@@ -35,102 +37,106 @@ const VALUE: Shape = Shape::Either(&[Shape::Text, Shape::Truth, Shape::Whole(i64
 
 pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
     title: "the scenario",
-    doc: "A scenario of Tribunal: a cluster, its clients, faults and the expected result.",
+    doc: "A Tribunal scenario, which describes a cluster, its clients, the faults to inject and the expected result.",
     keys: &[
-        must("name", NAME, "The name for `run`."),
+        must("name", NAME, "The scenario's name, as passed to `tribunal run`."),
         may(
             "edition",
             Shape::Whole(1, EDITION_MAX),
-            "2: producers are idempotent, Kafka's default. 1 (the default, for older files): only if they say so.",
+            "The edition of the file format. In edition 2, producers are idempotent by default, as in Kafka. In edition \
+             1, the default for older files, they must enable idempotence explicitly.",
         ),
-        may("kind", Shape::Words(crate::scenario::KINDS), "The purpose. Default: `story`."),
-        may("story", Shape::Text, "One or two sentences about what happens."),
-        may("fixed-by", Shape::Text, "The configuration or the version that prevents it."),
-        may("sources", Shape::List(&Shape::Text), "References: KIPs, issues, papers."),
-        may("seed", Shape::Seed, "The seed of a run without `--seed`. Default: 1."),
-        must("duration", Shape::Time, "The simulated time of a run."),
+        may("kind", Shape::Words(crate::scenario::KINDS), "The purpose of the scenario. Default: `story`."),
+        may("story", Shape::Text, "A description of what happens, in one or two sentences."),
+        may("fixed-by", Shape::Text, "The configuration or Kafka version that prevents the failure."),
+        may("sources", Shape::List(&Shape::Text), "References such as KIPs, issues and papers."),
+        may("seed", Shape::Seed, "The seed to use if `--seed` is not given. Default: 1."),
+        must("duration", Shape::Time, "The simulated duration of a run."),
         may(
             "profile",
             Shape::Words(&["fast", "kafka"]),
-            "`fast` (times divided by ten, tiny segments; the default) or `kafka` (Kafka's defaults).",
+            "The set of default configuration values. `fast` divides timeouts and intervals by ten and uses tiny \
+             segments, and `kafka` uses Kafka's defaults. Default: `fast`.",
         ),
         may(
             "randomness",
             Shape::Words(&["seeded", "none"]),
-            "`none` gives every choice that is not pinned its quiet answer. Default: `seeded`.",
+            "The source of random choices. `seeded` derives them from the seed, and `none` gives every unpinned choice \
+             its harmless outcome. Default: `seeded`.",
         )
         .formerly("luck"),
         may(
             "heal-time",
             Shape::Time,
-            "The time without faults in which the cluster must converge. Default: 15s in `fast`, 150s in `kafka`.",
+            "The time within which the cluster must converge after the last fault. Default: 15s in the `fast` profile, \
+             150s in `kafka`.",
         ),
-        must("cluster", Shape::Table(&CLUSTER), "The servers."),
-        may("servers", Shape::Tables(&SERVER), "Servers with settings of their own."),
-        may("variants", Shape::Table(&VARIANTS), "Rules of older releases."),
-        may("network", Shape::Table(&NETWORK), "The latency of messages."),
-        may("regions", Shape::Tables(&REGION), "Where the machines are, and how far apart."),
-        may("line", Shape::Table(&LINE), "The line to another cluster."),
-        may("disk", Shape::Table(&DISK), "The latency of disk calls."),
-        may("topics", Shape::Tables(&TOPIC), "The topics that are created at the start."),
-        may("users", Shape::Tables(&USER), "Users and their rights."),
-        may("certificates", Shape::Tables(&CERTIFICATE), "When certificates are valid."),
-        may("producers", Shape::Tables(&PRODUCER), "Producers and their records."),
-        may("consumers", Shape::Tables(&CONSUMER), "Consumers and their applications."),
-        may("services", Shape::Tables(&SERVICE), "Programs of your own."),
-        may("admin", Shape::Tables(&ADMIN), "Commands of an operator."),
-        may("clocks", Shape::Tables(&CLOCK), "Clocks that are wrong from the start."),
+        must("cluster", Shape::Table(&CLUSTER), "The brokers and controllers."),
+        may("servers", Shape::Tables(&SERVER), "The settings for individual servers."),
+        may("variants", Shape::Table(&VARIANTS), "Switches that select the behavior of older Kafka releases."),
+        may("network", Shape::Table(&NETWORK), "The network latency."),
+        may("regions", Shape::Tables(&REGION), "The locations of the servers and clients, and the latencies between them."),
+        may("line", Shape::Table(&LINE), "The link to another cluster."),
+        may("disk", Shape::Table(&DISK), "The latency of disk operations."),
+        may("topics", Shape::Tables(&TOPIC), "The topics that are created at the start of the run."),
+        may("users", Shape::Tables(&USER), "The users and their permissions."),
+        may("certificates", Shape::Tables(&CERTIFICATE), "The validity periods of certificates."),
+        may("producers", Shape::Tables(&PRODUCER), "The producers and the records that they send."),
+        may("consumers", Shape::Tables(&CONSUMER), "The consumers and their applications."),
+        may("services", Shape::Tables(&SERVICE), "Custom programs that run in the simulation."),
+        may("admin", Shape::Tables(&ADMIN), "The admin commands that an operator runs."),
+        may("clocks", Shape::Tables(&CLOCK), "The clocks that are skewed or drifting from the start of the run."),
         may("faults", Shape::Tables(&FAULT), "Scripted faults."),
         may("chaos", Shape::Table(&CHAOS), "Random faults."),
-        may("choices", Shape::Tables(&CHOICE), "Choices with a pinned answer."),
-        may("vary", Shape::Tables(&VARY), "Settings that are drawn for each seed."),
+        may("choices", Shape::Tables(&CHOICE), "Random choices with a fixed outcome."),
+        may("vary", Shape::Tables(&VARY), "Settings whose values are chosen randomly for each seed."),
         may("expect", Shape::Table(&EXPECT), "The expected result with the settings in the file."),
-        may("rules", Shape::Tables(&RULE), "The expected results of the same scenario with other settings."),
-        may("guide", Shape::Tables(&GUIDE), "The moments of a guided story."),
+        may("rules", Shape::Tables(&RULE), "Variants of the scenario, each with different settings and its own expected result."),
+        may("guide", Shape::Tables(&GUIDE), "The stops of the lesson's guide."),
     ],
 };
 
 pub(in crate::scenario) const CLUSTER: TableSpec = TableSpec {
     title: "[cluster]",
-    doc: "The servers.",
+    doc: "The brokers and controllers.",
     keys: &[
-        must("brokers", Shape::Whole(1, BrokerSet::MAX as i64), "The number of brokers: b1, b2 and so on."),
+        must("brokers", Shape::Whole(1, BrokerSet::MAX as i64), "The number of brokers, which are named b1, b2 and so on."),
         may(
             "controllers",
             Shape::Whole(1, VOTERS_MAX),
-            "The number of voters in the metadata quorum: k1, k2 and so on. Default: 1.",
+            "The number of voters in the metadata quorum, which are named k1, k2 and so on. Default: 1.",
         ),
         may(
             "standby-controllers",
             Shape::Whole(0, VOTERS_MAX),
-            "The number of further controllers that do not vote at the start. Default: 0.",
+            "The number of additional controllers that are not voters initially. Default: 0.",
         ),
-        may("combined", Shape::Truth, "Whether the first brokers are the voting controllers as well."),
-        may("racks", Shape::List(&Shape::Text), "The brokers' racks, one each."),
-        may("controller-racks", Shape::List(&Shape::Text), "The controllers' racks, one each, the voters first."),
+        may("combined", Shape::Truth, "Whether the first brokers also act as the voting controllers (combined mode)."),
+        may("racks", Shape::List(&Shape::Text), "The rack of each broker."),
+        may("controller-racks", Shape::List(&Shape::Text), "The rack of each controller, starting with the voters."),
         may(
             "kafka",
             Shape::Words(Release::WORDS),
-            "The release whose rules and defaults the cluster follows. Default: the newest.",
+            "The Kafka release whose behavior and defaults the cluster follows. Default: the latest release.",
         ),
-        may("config", Shape::Config(Owner::Broker), "Kafka's keys for all servers, including the defaults of topics."),
+        may("config", Shape::Config(Owner::Broker), "The Kafka configuration of all servers, including the topic defaults."),
     ],
 };
 
 pub(in crate::scenario) const SERVER: TableSpec = TableSpec {
     title: "[[servers]]",
-    doc: "A server with settings of its own.",
+    doc: "The settings for an individual server.",
     keys: &[
-        must("id", Shape::Text, "The name of the server: b4, k1."),
-        may("start", Shape::Time, "When it first starts. Default: 0s."),
-        may("config", Shape::Config(Owner::Broker), "Kafka's keys for this server. They override those of [cluster]."),
+        must("id", Shape::Text, "The server's name, such as b4 or k1."),
+        may("start", Shape::Time, "The time at which the server first starts. Default: 0s."),
+        may("config", Shape::Config(Owner::Broker), "The Kafka configuration of this server, which overrides the configuration in [cluster]."),
     ],
 };
 
 pub(in crate::scenario) const VARIANTS: TableSpec =
-    TableSpec { title: "[variants]", doc: "Rules of older releases.", keys: &VARIANT_KEYS };
+    TableSpec { title: "[variants]", doc: "Switches that select the behavior of older Kafka releases.", keys: &VARIANT_KEYS };
 
-#[allow(clippy::indexing_slicing, reason = "it runs in the compiler, which finds an index out of bounds")]
+#[allow(clippy::indexing_slicing, reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error")]
 const VARIANT_KEYS: [KeySpec; Variants::ALL.len()] = {
     let mut keys = [may("", Shape::Text, ""); Variants::ALL.len()];
     let mut index = 0;
@@ -144,11 +150,11 @@ const VARIANT_KEYS: [KeySpec; Variants::ALL.len()] = {
 
 pub(in crate::scenario) const NETWORK: TableSpec = TableSpec {
     title: "[network]",
-    doc: "The latency of messages.",
+    doc: "The network latency.",
     keys: &[
-        may("latency", TIMES, "The shortest and the longest latency. Default: [\"0.5ms\", \"10ms\"]."),
+        may("latency", TIMES, "The minimum and maximum latency of a message. Default: [\"0.5ms\", \"10ms\"]."),
         may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: 1ms."),
-        may("between", Shape::Tables(&BETWEEN), "Other latencies between two racks, or within one."),
+        may("between", Shape::Tables(&BETWEEN), "The latency overrides between two racks or within one rack."),
     ],
 };
 
@@ -156,63 +162,64 @@ pub(in crate::scenario) const BETWEEN: TableSpec = TableSpec {
     title: "`between`",
     doc: "The latency of messages between two racks, in both directions.",
     keys: &[
-        must("racks", Shape::Pair(&Shape::Text), "The two racks; the same one twice for messages within it."),
-        must("latency", TIMES, "The shortest and the longest latency."),
-        may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: the shortest."),
+        must("racks", Shape::Pair(&Shape::Text), "The two racks. To set the latency within a rack, list that rack twice."),
+        must("latency", TIMES, "The minimum and maximum latency of a message."),
+        may("latency-quiet", Shape::Time, "The latency with `randomness = \"none\"`. Default: the minimum latency."),
     ],
 };
 
 pub(in crate::scenario) const DISK: TableSpec = TableSpec {
     title: "[disk]",
-    doc: "The latency of disk calls: the shortest and the longest, and the one with `randomness = \"none\"`.",
+    doc: "The latency of disk operations. Each operation has a minimum and a maximum, and a fixed value for \
+     `randomness = \"none\"`.",
     keys: &[
-        may("write", TIMES, "An append, truncate, rename or delete. Default: [\"5us\", \"20us\"]."),
-        may("write-quiet", Shape::Time, "The same with `randomness = \"none\"`. Default: 10us."),
-        may("read", TIMES, "A read. Default: [\"2us\", \"10us\"]."),
-        may("read-quiet", Shape::Time, "The same with `randomness = \"none\"`. Default: 5us."),
-        may("sync", TIMES, "A sync. Default: [\"200us\", \"3ms\"]."),
-        may("sync-quiet", Shape::Time, "The same with `randomness = \"none\"`. Default: 500us."),
+        may("write", TIMES, "The latency range of an append, truncate, rename or delete operation. Default: [\"5us\", \"20us\"]."),
+        may("write-quiet", Shape::Time, "The write latency with `randomness = \"none\"`. Default: 10us."),
+        may("read", TIMES, "The latency range of a read. Default: [\"2us\", \"10us\"]."),
+        may("read-quiet", Shape::Time, "The read latency with `randomness = \"none\"`. Default: 5us."),
+        may("sync", TIMES, "The latency range of a sync. Default: [\"200us\", \"3ms\"]."),
+        may("sync-quiet", Shape::Time, "The sync latency with `randomness = \"none\"`. Default: 500us."),
     ],
 };
 
 pub(in crate::scenario) const TOPIC: TableSpec = TableSpec {
     title: "[[topics]]",
-    doc: "A topic that is created at the start.",
+    doc: "A topic that is created at the start of the run.",
     keys: &[
-        must("name", NAME, "Its name."),
+        must("name", NAME, "The topic's name."),
         may("partitions", Shape::Whole(1, PARTITIONS_MAX), "The number of partitions. Default: 1."),
         may("replication-factor", Shape::Whole(1, BrokerSet::MAX as i64), "The number of replicas of each partition. Default: 1."),
         may(
             "assignment",
             Shape::List(&Shape::List(&Shape::Whole(1, BrokerSet::MAX as i64))),
-            "The brokers of each partition, the preferred leader first: [[1, 2, 3]].",
+            "The replica assignment of each partition, with the preferred leader first, such as [[1, 2, 3]].",
         ),
-        may("config", Shape::Config(Owner::Topic), "Kafka's keys for this topic."),
+        may("config", Shape::Config(Owner::Topic), "The Kafka configuration of this topic."),
     ],
 };
 
 pub(in crate::scenario) const ADMIN: TableSpec = TableSpec {
     title: "[[admin]]",
-    doc: "Commands of an operator.",
-    keys: &[must("at", Shape::Time, "The time."), must("do", Shape::Text, crate::scenario::reader::admin::FORMS)],
+    doc: "An admin command that an operator runs.",
+    keys: &[must("at", Shape::Time, "The time at which the command runs."), must("do", Shape::Text, crate::scenario::reader::admin::FORMS)],
 };
 
 pub(in crate::scenario) const CLOCK: TableSpec = TableSpec {
     title: "[[clocks]]",
-    doc: "A clock that is wrong from the start.",
+    doc: "A clock that is skewed or drifting from the start of the run.",
     keys: &[
-        must("process", Shape::Text, "The process: b1, k1 or the id of a client."),
-        may("offset", Shape::Shift, "How far the wall clock is ahead: \"2h\", \"-90s\"."),
-        may("drift-ppm", Shape::Whole(-DRIFT_MAX, DRIFT_MAX), "How much too fast the clocks run, in parts per million."),
+        must("process", Shape::Text, "The process that owns the clock, such as b1, k1 or the ID of a client."),
+        may("offset", Shape::Shift, "The amount by which the wall clock is ahead, such as \"2h\" or \"-90s\"."),
+        may("drift-ppm", Shape::Whole(-DRIFT_MAX, DRIFT_MAX), "The drift in parts per million. A positive value makes the clocks run fast."),
     ],
 };
 
 pub(in crate::scenario) const EXPECT: TableSpec = TableSpec {
     title: "[expect]",
-    doc: "The expected result. All checks that decide and are not named must hold.",
+    doc: "The expected result. Every check that affects the verdict must pass unless it is listed here.",
     keys: &[
-        may("violated", CHECK_NAMES, "Checks that must be violated."),
-        may("may-violate", CHECK_NAMES, "Checks that may be violated."),
+        may("violated", CHECK_NAMES, "The checks that must be violated."),
+        may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
         may("holds", CHECK_NAMES, HOLDS),
         may("counts", Shape::Counts, COUNTS),
     ],
@@ -220,12 +227,12 @@ pub(in crate::scenario) const EXPECT: TableSpec = TableSpec {
 
 pub(in crate::scenario) const RULE: TableSpec = TableSpec {
     title: "[[rules]]",
-    doc: "The expected results of the same scenario with other settings.",
+    doc: "A variant of the scenario, with different settings and its own expected result.",
     keys: &[
-        must("name", Shape::Text, "The name of the rule."),
-        must("set", Shape::Settings, "Settings as for --set."),
-        may("violated", CHECK_NAMES, "Checks that must be violated."),
-        may("may-violate", CHECK_NAMES, "Checks that may be violated."),
+        must("name", Shape::Text, "The variant's name."),
+        must("set", Shape::Settings, "The variant's settings, in the syntax of --set."),
+        may("violated", CHECK_NAMES, "The checks that must be violated."),
+        may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
         may("holds", CHECK_NAMES, HOLDS),
         may("counts", Shape::Counts, COUNTS),
     ],

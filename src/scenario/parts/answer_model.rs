@@ -1,33 +1,33 @@
-//! A fault of answers as a value, and which requests it means.
+//! The data types that describe a response fault and the requests that it matches.
 
 use crate::error::ErrorCode;
 use crate::time::Duration;
 
-/// What a fault does to the answers that clients get from brokers.
+/// A fault that affects the responses that brokers send to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AnswerSpec {
-    /// Kafka's number of the API.
+    /// The Kafka API key.
     pub api: u8,
     pub harm: AnswerHarm,
-    /// Only the requests of these clients; empty: of all.
+    /// The clients whose requests match, or an empty list to match all clients.
     pub clients: Vec<String>,
-    /// Only requests that name this topic, or this partition of it, such as `orders-0`.
+    /// If set, only requests for this topic or partition (such as `orders-0`) match.
     pub topic: Option<String>,
-    /// Only requests of the members of this group.
+    /// If set, only requests from members of this consumer group match.
     pub group: Option<String>,
-    /// The first call that is harmed, from 1.
+    /// The one-based index of the first matching request to affect.
     pub from: u32,
-    /// How many calls are harmed; `None`: all.
+    /// The number of requests to affect, or `None` to affect all matching requests.
     pub times: Option<u32>,
 }
 
-/// The fault that is injected into a response of a broker: it is dropped, delayed, or replaced by an error.
+/// The effect of a response fault, which drops the response, delays it or replaces it with an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AnswerHarm {
-    /// The request is carried out, and its connection is closed instead of the answer.
+    /// The broker processes the request, and then the connection is closed without a response.
     Drop,
-    /// The request is carried out, and the answer leaves later.
+    /// The broker processes the request, and the response is delayed by this duration.
     Hold(Duration),
-    /// The request is not carried out, and its answer has this error.
+    /// The broker does not process the request, and responds with this error.
     Refuse(ErrorCode),
 }

@@ -1,4 +1,4 @@
-//! Faults as values: scripted ones with their targets and triggers, and random ones.
+//! The data types for scripted faults, their targets and triggers, and random faults.
 
 use crate::context::Command;
 use crate::event::{ApiKey, CrashKind, DiskFault, GroupState};
@@ -13,162 +13,163 @@ use crate::time::{Duration, Instant};
 pub struct FaultSpec {
     pub when: When,
     pub action: FaultAction,
-    /// The duration; `None`: it never ends, or it has no duration.
+    /// The duration of the fault, or `None` if the fault never ends or is instantaneous.
     pub lasts: Option<Duration>,
-    /// The fault in one line, such as `1.284s crash leader(orders-0), restart after 1200ms`. It is part of the trace.
+    /// A one-line description, such as `1.284s crash leader(orders-0), restart after 1200ms`. The description is stored in the
+    /// trace.
     pub text: String,
-    /// The line in the file.
+    /// The line number of the fault in the scenario file.
     pub line: u32,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum When {
     At(Instant),
-    /// After an event; the time between is at least 1 µs.
+    /// Fires after an event, with the given delay. The delay is at least 1 µs.
     After(Trigger, Duration),
 }
 
 /// An event that a fault waits for, such as `after = "p1 ack 2"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trigger {
-    /// A client does something for the n-th time, from 1.
+    /// A client performs an action for the `nth` time, counting from 1.
     Done { client: ProcessId, doing: ClientAction, nth: u32 },
-    /// A partition is assigned to a consumer, or revoked or lost.
+    /// A partition is assigned to a consumer, or the partition is revoked or lost.
     Given {
         consumer: ProcessId,
         topic: String,
         partition: PartitionIndex,
-        /// Revoked or lost.
+        /// Whether to match a revoked or lost partition instead of an assigned partition.
         is_revoked: bool,
     },
-    /// The coordinator has the group in the state `Stable`.
+    /// The group enters the `Stable` state on its coordinator.
     GroupStable(String),
-    /// The coordinator has the group in this state.
+    /// The group enters the given state on its coordinator.
     GroupIs(String, GroupState),
-    /// A topic has so many records that are committed, in all its partitions together.
+    /// A topic contains at least `count` committed records across all of its partitions.
     Records { topic: String, count: u64 },
     /// A group reaches a generation or group epoch.
     GroupEpoch {
         group: String,
-        /// This one or a later one.
+        /// The minimum generation or epoch that matches.
         epoch: i32,
     },
-    /// Committed metadata has a broker as the leader of a partition.
+    /// A broker becomes the leader of a partition in the committed metadata.
     Leads { broker: BrokerId, topic: String, partition: PartitionIndex },
-    /// Committed metadata has this ISR for a partition.
+    /// A partition has the given ISR in the committed metadata.
     IsrIs { topic: String, partition: PartitionIndex, isr: BrokerSet },
-    /// A server wins an election of the metadata quorum.
+    /// A server is elected leader of the metadata quorum.
     LeadsQuorum(ProcessId),
-    /// Committed metadata has a broker as fenced or unfenced.
+    /// A broker is fenced or unfenced in the committed metadata.
     Fenced { broker: BrokerId, is_fenced: bool },
 }
 
-/// The actions of clients that triggers count.
+/// The client actions that a trigger can count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientAction {
-    /// A producer gets the acknowledgement of a record.
+    /// A producer receives the acknowledgment of a record.
     Acknowledge,
     /// A consumer's poll returns records.
     Poll,
-    /// The application of a consumer has processed a record.
+    /// A consumer's application finishes processing a record.
     Process,
-    /// A commit of a consumer succeeds.
+    /// A consumer's offset commit succeeds.
     Commit,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultAction {
-    /// Kills processes. They restart after the duration of the fault.
+    /// Kills processes. The processes restart when the fault ends.
     Crash {
         targets: Vec<Target>,
         kind: CrashKind,
     },
-    /// Begins controlled shutdowns. The duration of the fault is the time between the end of each process and its restart.
+    /// Starts controlled shutdowns. The fault's duration is the delay between each process stopping and its restart.
     ShutDown {
         targets: Vec<Target>,
     },
-    /// Restarts servers one after the other, with controlled shutdowns.
+    /// Restarts servers one at a time, using controlled shutdowns.
     RollingRestart {
-        /// In this order.
+        /// The servers, in the order in which they restart.
         targets: Vec<Target>,
-        /// The pause between two servers.
+        /// The delay between one server and the next.
         between: Duration,
     },
-    /// Starts processes that are down.
+    /// Restarts processes that are down.
     Restart {
         targets: Vec<Target>,
     },
     Pause {
         targets: Vec<Target>,
     },
-    /// Makes disks fail.
+    /// Injects disk failures.
     Disk {
         targets: Vec<Target>,
         fault: DiskFault,
-        /// `None`: all files.
+        /// The affected files, or `None` for all files.
         file: Option<FileSpec>,
-        /// The number of calls that fail; `None`: all until the fault ends.
+        /// The number of operations that fail, or `None` if every operation fails until the fault ends.
         times: Option<u32>,
-        /// The additional time of a stalled call.
+        /// The extra latency of a stalled operation.
         stall: Duration,
     },
-    /// Removes files from the disk of a server that is down.
+    /// Deletes files from the disk of a server that is down.
     LoseFile {
         target: Target,
         file: FileSpec,
     },
-    /// Gives the admin client a command. Only random faults do; a scenario has `[[admin]]`.
+    /// Sends a command to the admin client. Only random faults use this action, because scenario files use `[[admin]]`.
     Order(Command),
     /// Drops all messages between two sides.
     Cut {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// Only messages from the first side to the second.
+        /// Whether to drop only the messages from the first side to the second side.
         one_way: bool,
     },
-    /// Cuts the links between two sides and mends them again, in turn.
+    /// Repeatedly cuts and restores the links between two sides.
     Flap {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// Only messages from the first side to the second.
+        /// Whether to drop only the messages from the first side to the second side.
         one_way: bool,
-        /// How long each cut lasts, and the time between two.
+        /// The duration of each outage, which is also the time between outages.
         every: Duration,
     },
     Loss {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// The share in parts per million.
+        /// The fraction of messages to drop, in parts per million.
         ppm: u32,
-        /// `None`: all messages.
+        /// The kind of message to affect, or `None` for all messages.
         only: Option<MessageSpec>,
     },
     Delay {
         from: Vec<Target>,
         to: Vec<Target>,
         by: Duration,
-        /// `None`: all messages.
+        /// The kind of message to affect, or `None` for all messages.
         only: Option<MessageSpec>,
     },
-    /// Delays each message by another time.
+    /// Delays each message by a random amount.
     Jitter {
         from: Vec<Target>,
         to: Vec<Target>,
         least: Duration,
         most: Duration,
-        /// `None`: all messages.
+        /// The kind of message to affect, or `None` for all messages.
         only: Option<MessageSpec>,
     },
     /// Delivers requests twice.
     Duplicate {
         from: Vec<Target>,
         to: Vec<Target>,
-        /// The share in parts per million.
+        /// The fraction of requests to duplicate, in parts per million.
         ppm: u32,
-        /// `None`: all messages.
+        /// The kind of message to affect, or `None` for all messages.
         only: Option<MessageSpec>,
     },
-    /// Moves a wall clock.
+    /// Moves a process's wall clock forward or backward.
     ClockJump {
         target: Target,
         by_us: i64,
@@ -176,12 +177,12 @@ pub enum FaultAction {
     /// Changes the rate of a process's clocks.
     ClockDrift {
         target: Target,
-        /// How much too fast the clocks run, in parts per million.
+        /// The drift in parts per million. A positive value makes the clocks run fast.
         ppm: i32,
     },
-    /// Harms the answers that clients get.
+    /// Injects a fault into the responses that clients receive.
     Answer(AnswerSpec),
-    /// Takes a right away, changes a password, or renews certificates.
+    /// Revokes a permission, changes a password or renews certificates.
     Security(SecurityFault),
 }
 
@@ -192,35 +193,35 @@ impl FaultAction {
     }
 }
 
-/// One kind of message.
+/// Selects the requests or the responses of one API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MessageSpec {
     pub api: ApiKey,
-    /// The responses instead of the requests.
+    /// Whether to select the responses instead of the requests.
     pub is_response: bool,
 }
 
-/// Files on a server's disk.
+/// Selects files on a server's disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FileSpec {
-    /// `orders-0`: the segments of a partition; for lost files its whole directory.
+    /// The segments of a partition, written as `orders-0`. For `lose-file`, the partition's entire directory is selected.
     Partition(String, PartitionIndex),
-    /// `orders-0/index`: the files of one kind in the directory of a partition.
+    /// The files of one kind in a partition's directory, written as `orders-0/index`.
     InPartition(String, PartitionIndex, FileKind),
-    /// `quorum-state`: all files of this name.
+    /// All files with the given name, such as `quorum-state`.
     Named(FileName),
-    /// `d1`: a whole log directory.
+    /// An entire log directory, written as `d1`.
     Directory(LogDirectory),
 }
 
-/// A kind of file, by its name or extension in Kafka.
+/// A kind of file, identified by its name or extension in Kafka.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileKind {
-    /// `log`: segments.
+    /// Log segments, written as `log`.
     Segment,
-    /// `index`: offset indexes.
+    /// Offset indexes, written as `index`.
     OffsetIndex,
-    /// `timeindex`: time indexes.
+    /// Time indexes, written as `timeindex`.
     TimeIndex,
     Named(FileName),
 }
@@ -229,45 +230,45 @@ pub enum FileKind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Target {
     Process(ProcessId),
-    /// The processes with this role when the fault strikes.
+    /// The processes that have this role when the fault fires.
     Role(Role),
 }
 
-/// A role, resolved from the newest committed metadata.
+/// A role, which is resolved using the latest committed metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// `leader(orders-0)`
+    /// `leader(orders-0)` selects the partition's leader.
     Leader(String, PartitionIndex),
-    /// `follower(orders-0)`: the broker with the lowest id in the ISR that is not the leader.
+    /// `follower(orders-0)` selects the in-sync follower with the lowest broker ID.
     Follower(String, PartitionIndex),
-    /// `followers(orders-0)`: all replicas but the leader.
+    /// `followers(orders-0)` selects all replicas except the leader.
     Followers(String, PartitionIndex),
-    /// `controller`: the active one, the newest leader of the metadata quorum.
+    /// `controller` selects the active controller, which is the most recent leader of the metadata quorum.
     Controller,
-    /// `controllers`: all servers with that role, standbys included.
+    /// `controllers` selects all servers with the controller role, including standbys.
     Controllers,
-    /// `voters-but-leader`: the voters of the metadata quorum but its leader.
+    /// `voters-but-leader` selects all voters of the metadata quorum except its leader.
     VotersButLeader,
-    /// `rack(A)`: the servers in that rack.
+    /// `rack(A)` selects the servers in the rack.
     Rack(String),
-    /// `coordinator(g1)`: the broker that leads the group's partition of the offsets topic.
+    /// `coordinator(g1)` selects the broker that leads the group's partition of the offsets topic.
     Coordinator(String),
-    /// `owner(g1 orders-0)`: the member of the group that was assigned the partition last.
+    /// `owner(g1 orders-0)` selects the group member that was most recently assigned the partition.
     Owner(String, String, PartitionIndex),
-    /// `members(g1)`, or the id of a table with a `count`: these clients.
+    /// `members(g1)` selects the consumers of a group. The ID of a table with a `count` selects that table's consumers.
     Clients(Vec<ProcessId>),
-    /// `west` or `region(west)`: those machines of a region, or of a cluster, that the fault can strike.
+    /// `west` or `region(west)` selects the processes in a region or cluster that the fault can apply to.
     Region(Vec<ProcessId>),
 }
 
 impl Role {
-    /// Whether it is a role of servers.
+    /// Returns whether the role selects servers rather than clients.
     #[must_use]
     pub fn is_of_servers(&self) -> bool {
         !matches!(self, Self::Clients(_) | Self::Owner(..))
     }
 
-    /// Whether several processes may have it at once.
+    /// Returns whether the role can select several processes.
     #[must_use]
     pub fn is_of_several(&self) -> bool {
         match self {
@@ -282,20 +283,20 @@ impl Role {
     }
 }
 
-/// Random faults, within what Kafka promises to survive.
+/// The configuration of random faults, which are limited to those that Kafka is designed to tolerate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Chaos {
-    /// Inclusive.
+    /// The earliest time at which a fault can fire.
     pub from: Instant,
-    /// No fault lasts longer.
+    /// The time by which every fault has ended.
     pub until: Instant,
-    /// The mean time between two faults.
+    /// The mean interval between faults.
     pub every: Duration,
-    /// The shortest duration of a fault.
+    /// The minimum duration of a fault.
     pub lasts_min: Duration,
-    /// The longest duration of a fault.
+    /// The maximum duration of a fault.
     pub lasts_max: Duration,
-    /// The kinds to draw from. One that is listed twice is drawn twice as often.
+    /// The kinds of fault to choose from. A kind that is listed twice is chosen twice as often.
     pub kinds: Vec<ChaosKind>,
 }
 
@@ -303,11 +304,11 @@ pub struct Chaos {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ChaosKind {
     Crash,
-    /// Power failure.
+    /// A power failure.
     Power,
     DiskReplaced,
     Pause,
-    /// A process is cut off from all others, or from some.
+    /// A process is partitioned from some or all of the other processes.
     Cut,
     CutOneWay,
     Loss,
@@ -315,12 +316,12 @@ pub enum ChaosKind {
     Duplicate,
     ClockJump,
     ClockDrift,
-    /// Controlled shutdown and restart.
+    /// A controlled shutdown followed by a restart.
     ShutDown,
     WriteFails,
     ReadFails,
     SyncFails,
-    /// Syncs return success and do nothing.
+    /// Syncs report success without persisting anything.
     SyncLies,
     ShortRead,
     BitRot,
@@ -328,18 +329,18 @@ pub enum ChaosKind {
     Full,
     Stalls,
     Reassign,
-    /// Preferred leader election.
+    /// A preferred leader election.
     Elect,
-    /// A voter is added to the metadata quorum or removed from it.
+    /// A voter is added to or removed from the metadata quorum.
     Voter,
     ClientCrash,
     ClientPause,
-    /// A consumer is closed and started again.
+    /// A consumer is closed and then restarted.
     ClientClose,
-    /// A cut of at most two seconds, however long others last.
+    /// A network partition that lasts at most two seconds, regardless of the duration of other faults.
     Glitch,
-    /// A link that is cut and whole in turn.
+    /// A link that repeatedly goes down and comes back up.
     Flap,
-    /// A delay that is another one for each message.
+    /// A random delay for each message.
     Jitter,
 }

@@ -1,50 +1,50 @@
-//! Where the machines of a scenario are, and how far apart: its regions, and the line to another cluster.
+//! The locations in a scenario and the latencies between them. A scenario can have regions and a link to another cluster.
 //!
-//! Invariant: with regions every server is in exactly one, and so is every client but the admin client, which is anywhere unless a
-//! region names it.
+//! Invariant: if a scenario has regions, every server and client belongs to exactly one region. The exception is the admin client,
+//! which has no location unless a region lists it.
 
 use std::collections::BTreeMap;
 
 use crate::ids::ProcessId;
 use crate::time::Duration;
 
-/// The places of a scenario. Most scenarios have none.
+/// The regions of a scenario and its link to another cluster. Most scenarios have neither.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Geography {
-    /// In file order.
+    /// The regions, in file order.
     pub regions: Vec<Region>,
     pub line: Option<Line>,
 }
 
-/// Machines that are near to each other.
+/// A group of servers and clients that are located close together.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Region {
     pub name: String,
-    /// Servers and clients, in the order of their ids.
+    /// The servers and clients in the region, sorted by process ID.
     pub machines: Vec<ProcessId>,
-    /// The round trip to each other region, and perhaps to the other cluster.
+    /// The round-trip time to each other region and, optionally, to the other cluster.
     pub distances: BTreeMap<String, Duration>,
 }
 
-/// The line to another cluster. Clusters do not talk to each other: what crosses the line are the requests of applications that run
-/// beside the other one, such as MirrorMaker.
+/// The link to another cluster. The clusters do not communicate directly. The link carries the requests of applications that run
+/// next to the other cluster, such as MirrorMaker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Line {
     /// The name of this cluster.
     pub from: String,
-    /// The name of the other one.
+    /// The name of the other cluster.
     pub to: String,
-    /// The round trip; `None`: the file names none.
+    /// The round-trip time, or `None` if the file does not specify it.
     pub distance: Option<Duration>,
-    /// The client that stands for all applications at the other end. Only a served cluster has it.
+    /// The client that represents all applications at the other end of the link. Only a served cluster has this client.
     pub far_client: Option<ProcessId>,
 }
 
 impl Geography {
-    /// Whether it has neither regions nor a line.
+    /// Returns whether there are no regions and no link to another cluster.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.regions.is_empty() && self.line.is_none()
@@ -60,20 +60,20 @@ impl Geography {
         self.regions.iter().find(|region| region.machines.binary_search(&process).is_ok())
     }
 
-    /// The names of all regions and clusters.
+    /// Returns the names of all regions and clusters.
     pub fn places(&self) -> impl Iterator<Item = &str> {
         let clusters = self.line.iter().flat_map(|line| [line.from.as_str(), line.to.as_str()]);
         self.regions.iter().map(|region| region.name.as_str()).chain(clusters)
     }
 
-    /// The region of a process, or without one its end of the line.
+    /// Returns the region of a process. For a process without a region, returns the name of the cluster at its end of the link.
     #[must_use]
     pub fn place_of(&self, process: ProcessId) -> Option<&str> {
         let end = || self.line.as_ref().map(|line| if line.far_client == Some(process) { &line.to } else { &line.from });
         self.region_of(process).map(|region| &region.name).or_else(end).map(String::as_str)
     }
 
-    /// The round trip between two places.
+    /// Returns the round-trip time between two regions or clusters.
     #[must_use]
     pub fn distance(&self, one: &str, other: &str) -> Duration {
         let named = |from: &str, to: &str| self.region(from)?.distances.get(to).copied();

@@ -1,78 +1,79 @@
-//! The guide of a scenario: its moments and questions as values. [`crate::guide`] finds them in a run and computes the answers.
+//! The data types for the stops and questions of a scenario's guide. [`crate::guide`] locates the stops in a run and computes the
+//! answers.
 
 use crate::ids::{BrokerId, Offset, ProcessId};
 use crate::protocol::NamedPartition;
 use crate::scenario::parts::fault_model::When;
 use crate::time::Instant;
 
-/// A moment of a guide.
+/// A stop in a guide.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MomentSpec {
     pub when: When,
     pub text: String,
     pub question: Option<QuestionSpec>,
-    /// The line in the file.
+    /// The line number of the stop in the scenario file.
     pub line: u32,
 }
 
-/// A question about what comes after its moment.
+/// A question about what happens after a guide stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuestionSpec {
     pub measure: Measure,
-    /// The time for which it is asked. `None`: the end of the run.
+    /// The time that the question asks about, or `None` for the end of the run.
     pub by: Option<Instant>,
-    /// The author's wording. `None`: that of the measure.
+    /// The author's wording, or `None` to use the measure's default wording.
     pub text: Option<String>,
-    /// Settings under which the answer is another one, as for `--set`. Often none.
+    /// Optional settings, in the syntax of `--set`, that lead to a different answer.
     pub settings_to_try: Vec<(String, String)>,
 }
 
-/// What a question asks for. It has one value at each step of a run.
+/// The quantity that a question asks about. A measure has a value at each step of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Measure {
-    /// `leader of orders-0`, by the committed metadata.
+    /// `leader of orders-0` is the partition's leader according to the committed metadata.
     Leader(NamedPartition),
-    /// `isr of orders-0`, by the committed metadata.
+    /// `isr of orders-0` is the partition's ISR according to the committed metadata.
     Isr(NamedPartition),
-    /// `log start of orders-0`, or of one replica: `log start of orders-0 on b2`.
+    /// `log start of orders-0` is the log start offset. `log start of orders-0 on b2` selects a specific replica.
     LogStart(NamedPartition, Option<BrokerId>),
-    /// `log end of orders-0`: the next offset.
+    /// `log end of orders-0` is the offset of the next record to be appended.
     LogEnd(NamedPartition, Option<BrokerId>),
-    /// `high watermark of orders-0`.
+    /// `high watermark of orders-0` is the partition's high watermark.
     HighWatermark(NamedPartition, Option<BrokerId>),
-    /// `record 3 in orders-0`: whether the leader's log has it.
+    /// `record 3 in orders-0` asks whether the leader's log contains offset 3.
     Record(NamedPartition, Offset),
-    /// `key E in orders-0`: whether the leader's log has a record with this key.
+    /// `key E in orders-0` asks whether the leader's log contains a record with the key.
     Key(NamedPartition, String),
-    /// `offset of key E in orders-0`: the first record with this key in the leader's log.
+    /// `offset of key E in orders-0` is the offset of the first record with the key in the leader's log.
     KeyOffset(NamedPartition, String),
-    /// `lost records of orders-0`: the number of acknowledged records that are gone although no rule removed them.
+    /// `lost records of orders-0` counts the acknowledged records that are missing without having been deleted on purpose.
     Lost(NamedPartition),
-    /// `records acknowledged to p1`
+    /// `records acknowledged to p1` counts the acknowledgments that a producer has received.
     Acknowledged(ProcessId),
-    /// `records read by c1`
+    /// `records read by c1` counts the records that polls have returned.
     Read(Readers),
-    /// `records processed by g1`
+    /// `records processed by g1` counts the records that the application has processed.
     Processed(Readers),
-    /// `times g1 processes record 3 of orders-0`
+    /// `times g1 processes record 3 of orders-0` counts how often the record at offset 3 was processed.
     TimesProcessed(Readers, NamedPartition, Offset),
-    /// `owner of orders-0 in g1`, by what the members know.
+    /// `owner of orders-0 in g1` is the member that owns the partition, according to the members themselves.
     Owner(NamedPartition, Readers),
-    /// `committed offset of g1 in orders-0`
+    /// `committed offset of g1 in orders-0` is the group's committed offset for the partition.
     Committed(String, NamedPartition),
-    /// `next offset of c1 in orders-0`
+    /// `next offset of c1 in orders-0` is the consumer's position in the partition.
     Position(ProcessId, NamedPartition),
-    /// `generation of g1`
+    /// `generation of g1` is the group's generation.
     Generation(String),
-    /// `topic late`: whether there is one.
+    /// `topic late` asks whether the topic `late` exists.
     Topic(String),
-    /// `active controller`
+    /// `active controller` is the leader of the metadata quorum.
     Controller,
-    /// `violation of any-ack-durable`
+    /// `violation of any-ack-durable` asks whether the check is violated.
     Violation(&'static str),
 }
 
-/// One consumer, or all of a group.
+/// A single consumer, or all consumers in a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Readers {
     /// The name of the consumer or the group.

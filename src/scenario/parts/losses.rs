@@ -1,9 +1,10 @@
-//! The servers whose disks may lose synced data by the `[[faults]]` of a scenario.
+//! Determines which servers may lose synced data because of a scenario's `[[faults]]`.
 //!
-//! They are counted over the whole run, since a file does not say whether one has recovered before the next is struck. A scenario
-//! that expects more than is promised then names the checks in `holds`. A role with several processes counts for all of them, any
-//! other role for one. Power failures do not count, as they lose no synced data. Random faults have their own bounds
-//! (`sim/chaos/bounds`).
+//! Servers are counted over the entire run, because the file does not show whether one server recovers before the next fault fires.
+//! If a scenario expects more than Kafka guarantees under that assumption, it lists the checks in `holds`.
+//!
+//! A role that selects several processes counts as all of them, and any other role counts as one server. Power failures are
+//! ignored, because they never lose synced data. Random faults are bounded separately (see `sim/chaos/bounds`).
 
 use std::collections::BTreeSet;
 
@@ -16,7 +17,7 @@ pub(in crate::scenario) fn servers(scenario: &Scenario) -> BTreeSet<ProcessId> {
     losing.flat_map(|target| servers_of(scenario, target)).collect()
 }
 
-/// The targets that may lose synced data by an action.
+/// Returns the targets that may lose synced data because of `action`.
 fn losing(action: &FaultAction) -> &[Target] {
     match action {
         FaultAction::Crash { targets, kind: CrashKind::DiskReplaced } => targets,
@@ -35,12 +36,12 @@ fn loses(fault: DiskFault) -> bool {
     }
 }
 
-/// Indexes can be rebuilt from their segment.
+/// Returns whether the files are indexes, which can be rebuilt from their segment.
 fn is_rebuilt(file: &FileSpec) -> bool {
     matches!(file, FileSpec::InPartition(_, _, FileKind::OffsetIndex | FileKind::TimeIndex))
 }
 
-/// The servers that a target stands for. A role of one server counts as some server, no matter which.
+/// Returns the servers that `target` selects. A role that selects a single server is counted as an arbitrary server.
 fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
     let cluster = &scenario.cluster;
     let brokers = || cluster.servers().filter(|server| matches!(server, ProcessId::Broker(_)));
@@ -51,7 +52,7 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
         // Clients have no disks.
         Target::Role(Role::Clients(_) | Role::Owner(..)) => Vec::new(),
         Target::Role(Role::Controller) => cluster.voters().into_iter().take(1).collect(),
-        // Standbys have no vote, so the quorum does not rely on their disks.
+        // Standby controllers do not vote, so the quorum does not depend on their disks.
         Target::Role(Role::Controllers | Role::VotersButLeader) => cluster.voters(),
         Target::Role(Role::Region(machines)) => cluster.servers().filter(|server| machines.contains(server)).collect(),
         Target::Role(Role::Rack(rack)) => cluster.servers().filter(|server| cluster.rack_of(*server) == Some(rack)).collect(),
@@ -62,7 +63,7 @@ fn servers_of(scenario: &Scenario, target: &Target) -> Vec<ProcessId> {
 mod tests {
     use super::*;
 
-    /// Whether more copies, and more voters, may be lost than is promised to be survived.
+    /// Returns whether the faults may destroy more replicas, and more voters, than Kafka tolerates.
     fn unbounded(faults: &str) -> (bool, bool) {
         let text = format!(
             "name = \"losses\"\nduration = \"20s\"\n[cluster]\nbrokers = 3\ncontrollers = 3\n[[topics]]\nname = \"orders\"\n\

@@ -1,4 +1,4 @@
-//! A scenario as values, and what follows from them: which faults strike when, and what the checks may demand.
+//! The data types of a parsed scenario, and the logic that determines when its faults fire and which guarantees the checks enforce.
 
 pub(super) mod answer_model;
 pub(super) mod fault_model;

@@ -1,4 +1,4 @@
-//! A scenario as a value, with all defaults filled in.
+//! A parsed scenario, with all defaults filled in.
 
 use crate::choice::{Luck, Odds, Pin};
 use crate::client::admin::AdminSetup;
@@ -18,94 +18,94 @@ use crate::scenario::parts::guide_model::MomentSpec;
 use crate::scenario::parts::security_model::Security;
 use crate::time::{Duration, Instant};
 
-/// All that a run needs, except for its seed.
+/// The complete description of a run, except for its seed.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Scenario {
-    /// The name for the command line.
+    /// The name that identifies the scenario on the command line.
     pub name: String,
     pub kind: ScenarioKind,
-    /// One or two sentences about what happens.
+    /// A description of what happens, in one or two sentences.
     pub story: String,
-    /// The configuration or the version that prevents it.
+    /// The configuration or Kafka version that prevents the failure.
     pub fixed_by: String,
-    /// References: KIPs, issues, papers.
+    /// References such as KIPs, issues and papers.
     pub sources: Vec<String>,
-    /// The seed of a run for which no other is given.
+    /// The seed to use if no other seed is given.
     pub seed: u64,
-    /// The simulated time of a run.
+    /// The simulated duration of a run.
     pub duration: Duration,
-    /// Which defaults its producers have: since edition 2 they are idempotent, as Kafka's.
+    /// The edition of the file format. From edition 2 onward, producers are idempotent by default, as in Kafka.
     pub edition: u32,
-    /// The set of defaults.
+    /// The set of default configuration values.
     pub profile: Profile,
-    /// Whether choices that are not pinned are drawn or have their quiet answer.
+    /// Whether unpinned choices are random or always have their harmless outcome.
     pub luck: Luck,
-    /// The time without faults in which the cluster must converge.
+    /// The time within which the cluster must converge after the last fault.
     pub heal_time: Duration,
     pub cluster: Cluster,
-    /// The rules of older releases that are in force.
+    /// The switches that select the behavior of older Kafka releases.
     pub variants: Variants,
-    /// The functions that an experiment has replaced. No file can do that.
+    /// The functions that an experiment has replaced. A scenario file cannot set this field.
     pub functions: Functions,
     pub network: NetworkSpec,
-    /// Its regions, and the line to another cluster.
+    /// The regions and the link to another cluster.
     pub geography: Geography,
     pub disk: DiskSpec,
-    /// The topics that are created at the start.
+    /// The topics that are created at the start of the run.
     pub topics: Vec<NewTopic>,
-    /// The client that creates the topics and sends the commands of `[[admin]]`.
+    /// The client that creates the topics and sends the `[[admin]]` commands.
     pub admin: AdminSetup,
-    /// The commands of `[[admin]]` with their times.
+    /// The `[[admin]]` commands with their scheduled times.
     pub admin_commands: Vec<(Instant, Command)>,
     /// The producers, in file order.
     pub producers: Vec<ProducerSpec>,
     /// The consumers, in file order.
     pub consumers: Vec<ConsumerSpec>,
-    /// Programs of the user's, in file order.
+    /// The user's custom programs, in file order.
     pub services: Vec<ServiceSpec>,
-    /// Users, rights and certificates.
+    /// The users, permissions and certificates.
     pub security: Security,
-    /// Clocks that are wrong from the start.
+    /// The clocks that are skewed or drifting from the start of the run.
     pub clocks: Vec<ClockSpec>,
     /// The scripted faults, in file order.
     pub faults: Vec<FaultSpec>,
     /// The random faults.
     pub chaos: Option<Chaos>,
-    /// Whether random faults leave a disk that has the only copy of a topic with one replica (`spare` in `[chaos]`).
+    /// Whether random faults protect a disk that holds the only replica of a topic (`protect` in `[chaos]`).
     pub spares_single_copies: bool,
-    /// Whether each seed leaves out some kinds of random faults and some clients (`swarm` in `[chaos]`).
+    /// Whether each seed omits some kinds of random faults and some clients (`swarm` in `[chaos]`).
     pub is_swarm: bool,
-    /// Pinned choices.
+    /// The random choices that have a fixed outcome.
     pub pins: Vec<Pin>,
-    /// The settings that are drawn for each seed, in file order.
+    /// The settings whose values are chosen randomly for each seed, in file order.
     pub vary: Vec<Vary>,
-    /// The expected result without settings.
+    /// The expected result when no settings are overridden.
     pub expect: Expectation,
-    /// The expected results with other settings.
+    /// The scenario's variants (`[[rules]]`).
     pub rules: Vec<RuleBlock>,
-    /// The moments of its guided story, in file order.
+    /// The stops of the guide, in file order.
     pub guide: Vec<MomentSpec>,
-    /// Keys of Kafka that have no effect in this simulation.
+    /// The Kafka configuration keys that the scenario sets but that have no effect in the simulator.
     pub no_effect: Vec<String>,
-    /// Warnings of the reader.
+    /// The warnings from the parser.
     pub notes: Vec<String>,
-    /// The text that it was read from.
+    /// The source text of the scenario.
     pub text: String,
-    /// The name of the file that it was read from.
+    /// The name of the scenario's file.
     pub file: String,
-    /// The settings that override the text (`--set` or a rule block).
+    /// The settings from `--set` or from a variant, which override the source text.
     pub settings: Vec<(String, String)>,
 }
 
-/// A setting that each run draws from its seed.
+/// A setting whose value each run chooses based on its seed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Vary {
-    /// In the form of `--set`: `producer.p1.acks`.
+    /// The name of the setting in the syntax of `--set`, such as `producer.p1.acks`.
     pub setting: String,
     pub values: Vec<String>,
 }
 
-/// Functions of Kafka that an experiment can replace with its own, such as an exercise of `tribunal learn`.
+/// The Kafka functions that an experiment, such as a `tribunal learn` exercise, can replace with custom implementations.
 #[derive(Clone, Copy, Debug)]
 pub struct Functions {
     pub replicas: Rules,
@@ -118,7 +118,7 @@ impl Default for Functions {
     }
 }
 
-/// Functions have no reliable identity: the same one may have two addresses. So scenarios are compared without them.
+/// Scenario comparisons ignore the functions, because the same function can have two different addresses.
 impl PartialEq for Functions {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -128,68 +128,69 @@ impl PartialEq for Functions {
 /// The purpose of a scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScenarioKind {
-    /// Something to watch.
+    /// A demonstration that is meant to be watched.
     Story,
-    /// An old rule of Kafka fails, and the new one holds.
+    /// Shows that an old Kafka behavior fails and that the newer behavior passes.
     Rule,
-    /// One configuration fails, and another one holds.
+    /// Shows that one configuration fails and that another configuration passes.
     Config,
-    /// Data is lost, and Kafka has not promised otherwise.
+    /// Shows data loss that Kafka's guarantees do not cover.
     Boundary,
-    /// It looks like a failure, but no check may be violated.
+    /// Shows behavior that looks like a failure but must not violate any check.
     FalseAlarm,
-    /// Settings change a count.
+    /// Shows how settings affect a measured count.
     Measure,
-    /// Random faults under which every check must hold.
+    /// Injects random faults under which every check must pass.
     Chaos,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Cluster {
-    /// The number of brokers: b1, b2, …
+    /// The number of brokers, which are named b1, b2 and so on.
     pub brokers: u16,
-    /// The number of voters in the metadata quorum at the start: k1, …, or the first brokers with `is_combined`.
+    /// The initial number of voters in the metadata quorum. The voters are k1, k2 and so on, or the first brokers if `is_combined`
+    /// is set.
     pub voters: u16,
-    /// The number of further controllers, which do not vote at the start.
+    /// The number of additional controllers that are not voters initially.
     pub standbys: u16,
-    /// The voters are brokers as well (`process.roles=broker,controller`).
+    /// Whether the voters are also brokers (`process.roles=broker,controller`).
     pub is_combined: bool,
-    /// The rack of each broker, or empty.
+    /// The rack of each broker, or an empty list if there are no racks.
     pub racks: Vec<String>,
-    /// The rack of each controller, or empty.
+    /// The rack of each controller, or an empty list if there are no racks.
     pub controller_racks: Vec<String>,
-    /// The release whose rules and defaults are in force; `None`: the newest.
+    /// The Kafka release whose behavior and defaults apply, or `None` for the latest release.
     pub release: Option<Release>,
-    /// The servers with settings of their own.
+    /// The servers that have individual settings.
     pub servers: Vec<ServerSpec>,
-    /// The configuration of all other servers.
+    /// The configuration of every server that has no individual settings.
     pub config: BrokerConfig,
-    /// The defaults of topics (the `log.` keys of brokers).
+    /// The topic defaults, which come from the brokers' `log.` keys.
     pub topic_defaults: TopicConfig,
 }
 
-/// A server with settings of its own.
+/// The settings for an individual server.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServerSpec {
     pub process: ProcessId,
-    /// When it first starts.
+    /// The time at which the server first starts.
     pub start: Instant,
-    /// The whole configuration, not only the keys that differ.
+    /// The server's complete configuration, including the keys that it does not override.
     pub config: BrokerConfig,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkSpec {
-    /// In µs.
+    /// The latency of a message in microseconds.
     pub latency: Odds,
-    /// Other latencies between two racks, in both directions, or within one.
+    /// The latency overrides between two racks or within one rack. Each override applies in both directions.
     pub between: Vec<(String, String, Odds)>,
 }
 
-/// The latency of disk calls in µs. Reads and appends use the page cache; a sync writes to the device.
+/// The latency of disk operations in microseconds. Reads and appends use the page cache, and a sync writes to the device.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpec {
-    /// An append, truncate, rename or delete.
+    /// The latency of an append, truncate, rename or delete operation.
     pub write: Odds,
     pub read: Odds,
     pub sync: Odds,
@@ -199,18 +200,18 @@ pub struct DiskSpec {
 pub struct ProducerSpec {
     pub setup: ProducerSetup,
     pub start: Instant,
-    /// Single records with the times at which they are sent.
+    /// The individual records to send, with their scheduled times.
     pub sends: Vec<(Instant, NewRecord)>,
-    /// Calls about transactions, with their times.
+    /// The calls to the transaction API, with their scheduled times.
     pub calls: Vec<(Instant, TransactionCall, Option<Box<ConsumedOffsets>>)>,
     pub load: Option<Load>,
 }
 
 impl ProducerSpec {
-    /// The commands of its application, in the order of their times.
+    /// Returns the commands of the producer's application in chronological order.
     #[must_use]
     pub fn commands(&self) -> Vec<(Instant, Command)> {
-        // Of the same time, a transaction begins before its records and ends after them.
+        // If commands share a time, a transaction begins before its records are sent and ends afterward.
         let rank = |call| if matches!(call, TransactionCall::Init | TransactionCall::Begin) { 0 } else { 2 };
         let sends = self.sends.iter().map(|(at, record)| (*at, 1, Command::Send(record.clone())));
         let calls = self.calls.iter().map(|(at, call, offsets)| (*at, rank(*call), Command::Transact(*call, offsets.clone())));
@@ -222,24 +223,25 @@ impl ProducerSpec {
     }
 }
 
-/// Generated records with unique values.
+/// A stream of generated records with unique values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Load {
-    /// Inclusive.
+    /// The start of the load, inclusive.
     pub from: Instant,
-    /// Exclusive.
+    /// The end of the load, exclusive.
     pub until: Instant,
-    /// Records per second on average; 0 for rates below one.
+    /// The average number of records per second, rounded down. Rates below 1 are stored as 0.
     pub rate: u32,
-    /// Records per million seconds on average.
+    /// The average number of records per million seconds.
     pub rate_ppm: u64,
-    /// The number of different keys; 0: records without keys.
+    /// The number of distinct keys, or 0 for records without keys.
     pub keys: u32,
-    /// The smallest size of a value.
+    /// The minimum size of a value in bytes.
     pub value_bytes: u32,
-    /// Tombstones per thousand records.
+    /// The number of tombstones per thousand records.
     pub tombstones: u32,
-    /// The range of the difference between CreateTime and the time of sending, in µs; `None`: the producer's clock decides.
+    /// The range of the offset between a record's CreateTime and its send time, in microseconds. If `None`, the producer's clock is
+    /// used.
     pub timestamps: Option<(i64, i64)>,
 }
 
@@ -247,21 +249,21 @@ pub struct Load {
 pub struct ConsumerSpec {
     pub setup: ConsumerSetup,
     pub start: Instant,
-    /// The calls of its application with their times.
+    /// The calls that the application makes, with their scheduled times.
     pub commands: Vec<(Instant, Command)>,
-    /// The id of its table, if that has a `count`.
+    /// The ID of the consumer's table, if the table has a `count`.
     pub crew: Option<String>,
     pub promise: Promise,
 }
 
-/// A program of the user's, which a test runs in the world.
+/// A custom program that a test runs in the simulation.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceSpec {
     pub setup: ServiceSetup,
     pub start: Instant,
 }
 
-/// What an application promises about the records of its group. It holds if all members of the group promise it.
+/// The processing guarantee of a consumer's application. A guarantee applies to a group only if every member provides it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Promise {
     /// Each record is processed at least once.
@@ -273,32 +275,32 @@ pub enum Promise {
     None,
 }
 
-/// The clocks of a process at the start.
+/// The initial skew and drift of a process's clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClockSpec {
     pub process: ProcessId,
-    /// How far the wall clock is ahead, in µs.
+    /// The amount by which the wall clock is ahead, in microseconds.
     pub offset_us: i64,
-    /// How much too fast both clocks run, in parts per million.
+    /// The drift of both clocks in parts per million. A positive value makes the clocks run fast.
     pub drift_ppm: i32,
 }
 
 /// The expected result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expectation {
-    /// Checks that must be violated.
+    /// The checks that must be violated.
     pub violated: Vec<String>,
-    /// Checks that may be violated.
+    /// The checks that are allowed to be violated.
     pub may_violate: Vec<String>,
-    /// Checks that must hold although the settings do not promise them, or although they are advisory.
+    /// The checks that must pass even if they are advisory or the settings do not guarantee them.
     pub holds: Vec<String>,
     pub counts: Vec<CountSpec>,
 }
 
-/// A count and the value that it must have.
+/// An expectation about the value of a count.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CountSpec {
-    /// The name in [`crate::check::Counts`], with `-` for `_`.
+    /// The name of the count in [`crate::check::Counts`], with `-` in place of `_`.
     pub count: String,
     pub comparison: Comparison,
     pub number: u64,
@@ -320,11 +322,11 @@ pub enum Comparison {
     More,
 }
 
-/// The expected result of the same scenario with other settings.
+/// A variant of a scenario (an entry of `[[rules]]`), with different settings and its own expected result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleBlock {
     pub name: String,
-    /// The settings, as for `--set`.
+    /// The variant's settings, in the syntax of `--set`.
     pub set: Vec<(String, String)>,
     pub expect: Expectation,
 }

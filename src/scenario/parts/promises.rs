@@ -1,4 +1,5 @@
-//! The promises of Kafka that hold under the settings and faults of a scenario. The checks judge a run by them.
+//! Derives the guarantees that Kafka provides under a scenario's settings and faults. The checks evaluate a run against these
+//! guarantees.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +13,16 @@ use crate::scenario::{AnswerSpec, ConsumerSpec, Expectation, FaultAction, Produc
 use crate::time::Duration;
 
 impl Scenario {
-    /// The promises under the current settings.
+    /// Returns the guarantees that apply under the current settings.
     #[must_use]
     pub fn promises(&self) -> Promises {
         let producers = || self.all_producers();
-        // With several requests in flight a batch that is sent again may be written after a later one.
+        // With several requests in flight, a retried batch may be written after a later batch.
         let in_order = producers().filter(|(_, config)| config.max_in_flight == 1);
         let (lost, voters) = (losses::servers(self), self.cluster.voters());
         let idempotent = producers().filter(|(_, config)| config.enable_idempotence);
         Promises {
-            // What a service asks for is seen when it sends.
+            // A service's `acks` setting is not known until the service sends a record.
             acks: producers().map(|(_, config)| config.acks).chain(self.services.first().map(|_| Acks::All)).collect(),
             unclean_leader_election: self.topics.iter().any(|topic| self.topic_config(&topic.config).unclean_leader_election),
             in_order: in_order.map(|(process, _)| process).collect(),
@@ -30,12 +31,13 @@ impl Scenario {
             duration: self.duration,
             never_healed: self.faults.iter().any(|fault| fault.lasts.is_none() && lasts_for_ever(&fault.action)),
             variants: self.variants,
-            // With acks=all a record is on at least min.insync.replicas disks. Fewer lost disks leave a copy.
+            // With acks=all, a record is stored on at least min.insync.replicas disks, so a replica survives if fewer disks are
+            // lost.
             copies_unbounded: self.topics.iter().any(|topic| {
                 let min_isr = usize::try_from(self.topic_config(&topic.config).min_insync_replicas).unwrap_or(usize::MAX);
                 lost.iter().filter(|server| matches!(server, ProcessId::Broker(_))).count() >= min_isr
             }),
-            // The voters with intact disks are no longer a majority.
+            // The guarantees end once the voters with intact disks no longer form a majority.
             voters_unbounded: lost.iter().filter(|server| voters.contains(server)).count() * 2 >= voters.len(),
             processing: self.processing(),
             read_committed: self
@@ -57,7 +59,7 @@ impl Scenario {
     fn steady_readers(&self) -> BTreeSet<ProcessId> {
         let is_steady = |consumer: &&ConsumerSpec| {
             let (config, application) = (&consumer.setup.config, &consumer.setup.application);
-            // What it may take from one sign of life to the next; also after a broker has left its request unanswered.
+            // These values bound how long the consumer can appear idle, including after a request that receives no response.
             let waits = [application.per_record, application.per_poll, config.fetch_max_wait, config.request_timeout];
             let is_quick = waits.iter().all(|wait| wait.0 <= self.heal_time.0 / 4) && application.writes.is_none();
             !consumer.setup.assign.is_empty() && consumer.commands.is_empty() && is_quick
@@ -65,7 +67,7 @@ impl Scenario {
         self.consumers.iter().filter(is_steady).map(|consumer| consumer.setup.process).collect()
     }
 
-    /// When producers have their first record, and consumers without a group begin to read.
+    /// Returns the time at which each producer sends its first record and each manually assigned consumer starts reading.
     fn begins(&self) -> BTreeMap<ProcessId, Begin> {
         let first = |producer: &ProducerSpec| {
             let loads = producer.load.iter().map(|load| load.from);
@@ -80,14 +82,14 @@ impl Scenario {
         self.producers.iter().filter_map(first).chain(readers.map(reader)).collect()
     }
 
-    /// The producers, and the producers of applications that write.
+    /// Returns all producers, including the producers of consumer applications that write output records.
     fn all_producers(&self) -> impl Iterator<Item = (ProcessId, &ProducerConfig)> {
         let producers = self.producers.iter().map(|producer| (producer.setup.process, &producer.setup.config));
         let setups = self.consumers.iter().map(|consumer| &consumer.setup);
         producers.chain(setups.filter_map(|setup| Some((setup.process, &setup.application.writes.as_ref()?.config))))
     }
 
-    /// The groups whose members all promise exactly-once processing of every record.
+    /// Returns the groups in which every member guarantees exactly-once processing of every record.
     fn exactly_once(&self) -> BTreeSet<String> {
         let of_group = |consumer: &ConsumerSpec| consumer.setup.config.group_id.as_deref().cloned();
         let is_partial = |consumer: &ConsumerSpec| {
@@ -101,7 +103,7 @@ impl Scenario {
         groups
     }
 
-    /// The promises of the applications. A group promises what all of its members promise.
+    /// Returns the processing guarantee of each application. A group provides only the guarantees that all of its members provide.
     fn processing(&self) -> BTreeMap<ProcessId, Processing> {
         let mut groups: Vec<(Option<&str>, Processing)> = Vec::new();
         let mut group_of = Vec::new();
@@ -109,7 +111,7 @@ impl Scenario {
             let name = consumer.setup.config.group_id.as_deref().map(String::as_str);
             let known = groups.iter().position(|(other, _)| name.is_some() && *other == name);
             let index = known.unwrap_or_else(|| {
-                // Without a group no offsets are committed, so after a restart records may be skipped or repeated.
+                // A consumer without a group commits no offsets, so it may skip or reprocess records after a restart.
                 let all = Processing { group: groups.len(), at_least_once: name.is_some(), at_most_once: name.is_some() };
                 groups.push((name, all));
                 groups.len() - 1
@@ -124,13 +126,13 @@ impl Scenario {
         group_of.into_iter().filter_map(|(process, index)| Some((process, of(index)?))).collect()
     }
 
-    /// The expectation under the current settings.
+    /// Returns the expected result for the current settings, or `None` if the scenario does not define one.
     #[must_use]
     pub fn expectation(&self) -> Option<&Expectation> {
         self.judged_by(&self.settings)
     }
 
-    /// The longest time until a broker has checked retention three times.
+    /// Returns the longest time that any broker needs to run three retention checks.
     fn retention_patience(&self) -> Duration {
         let servers = self.cluster.servers.iter().map(|server| &server.config).chain([&self.cluster.config]);
         let times = servers.map(|config| {
@@ -143,20 +145,20 @@ impl Scenario {
     fn topic_config(&self, own: &[(String, String)]) -> TopicConfig {
         let mut config = self.cluster.topic_defaults.clone();
         for (key, value) in own {
-            config.set(key, value).expect("the reader has checked the configuration");
+            config.set(key, value).expect("the parser has validated the configuration");
         }
         config
     }
 }
 
 impl Expectation {
-    /// All checks that it names. They decide about a run even if they are advisory or nothing is promised.
+    /// Returns every check that the expectation lists. These checks affect the verdict even if they are advisory or not guaranteed.
     #[must_use]
     pub fn decided(&self) -> BTreeSet<String> {
         self.violated.iter().chain(&self.may_violate).chain(&self.holds).cloned().collect()
     }
 
-    /// The checks that may be violated.
+    /// Returns the checks that are expected or allowed to be violated.
     #[must_use]
     pub fn named(&self) -> BTreeSet<String> {
         self.violated.iter().chain(&self.may_violate).cloned().collect()
@@ -167,8 +169,8 @@ fn reads_committed(setup: &&ConsumerSetup) -> bool {
     setup.config.isolation_level == IsolationLevel::ReadCommitted
 }
 
-/// Whether a fault without an end keeps the cluster from converging. Convergence does not wait for processes that are down, and
-/// does not depend on clocks.
+/// Returns whether `action` prevents the cluster from converging if the fault never ends. Convergence ignores processes that are
+/// down and does not depend on clocks.
 fn lasts_for_ever(action: &FaultAction) -> bool {
     matches!(
         action,

@@ -1,42 +1,43 @@
-//! Users, their rights, and certificates as values. No password is among them, see [`crate::security`].
+//! The data types for users, permissions and certificates. These types never contain passwords (see [`crate::security`]).
 
 use crate::ids::ProcessId;
 use crate::security::{ANONYMOUS, Acl, WILDCARD};
 
-/// Who the clients of a scenario are, and how long certificates are valid.
+/// The users of a scenario, the identities of its clients and the validity periods of its certificates.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Security {
-    /// In file order.
+    /// The users, in file order.
     pub users: Vec<UserSpec>,
-    /// The clients that have a `user`; all others are `ANONYMOUS`.
+    /// The user of each client that specifies a `user`. All other clients are `ANONYMOUS`.
     pub clients: Vec<(ProcessId, String)>,
-    /// One for each holder. A server that is not listed has one that is valid for the whole run, whatever clocks show.
+    /// The validity period of each holder's certificate. An unlisted server has a certificate that is valid for the entire run,
+    /// regardless of clock skew.
     pub certificates: Vec<(Holder, Validity)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UserSpec {
     pub name: String,
-    /// It is among the `super.users`.
+    /// Whether the user is listed in `super.users`.
     pub is_super: bool,
-    /// The ACLs that the cluster begins with.
+    /// The user's ACLs at the start of the run.
     pub acls: Vec<Acl>,
 }
 
 impl UserSpec {
-    /// Whether anybody logs in by this name. The two others exist in ACLs only.
+    /// Returns whether a client can authenticate as this user. The wildcard and `ANONYMOUS` exist only in ACLs.
     #[must_use]
     pub fn can_log_in(&self) -> bool {
         self.name != WILDCARD && self.name != ANONYMOUS
     }
 }
 
-/// Whose certificate it is.
+/// The holder of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Holder {
-    /// It shows it to its clients, and to other servers when it connects to them.
+    /// A server, which presents the certificate to its clients and to the servers that it connects to.
     Server(ProcessId),
-    /// Its clients show it instead of a password.
+    /// A user, whose clients present the certificate instead of a password.
     User(String),
 }
 
@@ -49,7 +50,7 @@ impl std::fmt::Display for Holder {
     }
 }
 
-/// When a certificate is valid, in µs since the start of the run; both bounds are inclusive.
+/// The validity period of a certificate, in microseconds since the start of the run. Both bounds are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Validity {
     pub from_us: i64,
@@ -57,17 +58,17 @@ pub struct Validity {
 }
 
 impl Validity {
-    /// A year, the default in both directions.
+    /// One year. By default, a certificate is valid from one year before until one year after the start of the run.
     pub const USUAL_US: i64 = 365 * 86_400 * 1_000_000;
 }
 
-/// A fault of rights, passwords or certificates.
+/// A fault that affects permissions, passwords or certificates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum SecurityFault {
-    /// The operator deletes these ACLs, and creates them again when the fault ends.
+    /// The operator deletes these ACLs and recreates them when the fault ends.
     Revoke(Vec<Acl>),
-    /// The operator gives this user another password. Its clients get it when the fault ends.
+    /// The operator changes this user's password. The user's clients receive the new password when the fault ends.
     ChangePassword(String),
-    /// New certificates, which are valid from now on for a year.
+    /// The holders receive new certificates, which are valid for one year from the time of the fault.
     RenewCertificates(Vec<Holder>),
 }

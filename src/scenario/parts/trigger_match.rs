@@ -1,4 +1,5 @@
-//! Whether an event of a run is the one that a trigger names. The world asks it for faults, a guide for its moments.
+//! Matches the events of a run against triggers. The simulator uses triggers to fire faults, and a guide uses them to locate its
+//! stops.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,15 +8,15 @@ use crate::ids::{Offset, PartitionIndex, ProcessId, TopicId, TopicPartition};
 use crate::scenario::parts::fault_model::{ClientAction, Trigger};
 use crate::time::Instant;
 
-/// An action of a client that triggers count.
+/// A client action that a trigger can count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CountedAction {
     pub action: ClientAction,
-    /// How often the client has done it by now.
+    /// The number of times that the client has performed the action so far.
     pub count: u32,
 }
 
-/// How often one client has done what triggers count.
+/// The number of times that one client has performed each countable action.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ActionCounter {
     acknowledged: u32,
@@ -26,17 +27,17 @@ pub(crate) struct ActionCounter {
 }
 
 impl ActionCounter {
-    /// Counts the action that a fact of this client reports, if triggers count it.
+    /// Counts and returns the action that a client event reports. Returns `None` if triggers do not count the event.
     pub(crate) fn count(&mut self, at: Instant, fact: &ClientFact) -> Option<CountedAction> {
         let action = match fact {
             ClientFact::SendAcknowledged { .. } => ClientAction::Acknowledge,
             ClientFact::PollReturned { .. } => ClientAction::Poll,
             ClientFact::RecordProcessed { .. } => ClientAction::Process,
-            // A refused commit does not count.
+            // A rejected commit is not counted.
             ClientFact::CommitAnswered { code: None, .. } => ClientAction::Commit,
             _ => return None,
         };
-        // A poll that returns records of several partitions emits one event for each of them, all at one instant.
+        // A poll that returns records from several partitions emits one event per partition, all at the same instant.
         if action == ClientAction::Poll && self.last_poll.replace(at) == Some(at) {
             return None;
         }
@@ -51,12 +52,13 @@ impl ActionCounter {
     }
 }
 
-/// How many records the topics of a run have by now.
+/// Tracks the number of committed records in each topic of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecordCounter {
-    /// The highest high watermark that a leader has told. One that is elected later may begin below it.
+    /// The largest high watermark that any leader has reported for each partition. A newly elected leader may start with a lower
+    /// value.
     ends: BTreeMap<TopicPartition, Offset>,
-    /// What ends a transaction has an offset, and is no record of an application.
+    /// The offsets of transaction markers, which occupy an offset but are not application records.
     markers: BTreeSet<(TopicPartition, Offset)>,
 }
 
@@ -85,8 +87,10 @@ impl RecordCounter {
 }
 
 impl Trigger {
-    /// Whether a fact that `process` emitted meets the trigger. `done` is the client's action that it reports, `records` has followed
-    /// all facts with this one; `named` finds a partition by its topic's name.
+    /// Returns whether an event emitted by `process` matches the trigger.
+    ///
+    /// `done` is the client action that the event reports, if any. `records` must have observed all events up to and including this
+    /// event. `named` looks up a partition by its topic name.
     pub(crate) fn is_met(
         &self,
         process: ProcessId,
@@ -135,7 +139,8 @@ impl Trigger {
     }
 }
 
-/// The partitions that a consumer was assigned by this fact, or that it lost with `is_revoked`.
+/// Returns the partitions that the event assigns to a consumer. If `is_revoked` is set, returns the revoked or lost partitions
+/// instead.
 fn handed(fact: &ClientFact, is_revoked: bool) -> &[TopicPartition] {
     match fact {
         ClientFact::PartitionsAssigned { partitions, .. } if !is_revoked => partitions,

@@ -1,7 +1,7 @@
-//! Reads `[[admin]]`: the commands of an operator.
+//! Parses `[[admin]]`, which contains an operator's commands.
 //!
-//! Only their form and the names of keys are checked. A command may name a topic or a broker that does not exist: the simulated
-//! cluster refuses it with the error code of Kafka.
+//! Only the syntax and the names of configuration keys are validated. If a command names a topic or a broker that does not exist,
+//! the simulated cluster rejects the command with Kafka's error code.
 
 use std::sync::Arc;
 
@@ -25,8 +25,9 @@ use crate::scenario::reader::amount;
 use crate::scenario::reader::topics::{created, topic_name};
 use crate::time::{Duration, Instant, Timestamp};
 
-/// All commands, for the schema.
-pub(in crate::scenario) const FORMS: &str = "`create-topic NAME partitions=2 replication-factor=3 KEY=VALUE`, `describe-topic NAME`, \
+/// The syntax of every command, for the schema.
+pub(in crate::scenario) const FORMS: &str = "The command to run, in one of these forms: \
+    `create-topic NAME partitions=2 replication-factor=3 KEY=VALUE`, `describe-topic NAME`, \
     `delete-topic NAME`, `create-partitions NAME COUNT`, `reassign NAME-0 to 2,3,4`, `cancel-reassignment NAME-0`, \
     `elect-preferred NAME-0` or `all`, `elect-unclean NAME-0`, `set topic NAME KEY=VALUE`, `set broker b1 KEY=VALUE`, \
     `set cluster KEY=VALUE`, `unset …`, `update-feature NAME=WORD`, `add-voter k4`, `remove-voter k1`, \
@@ -36,7 +37,7 @@ pub(in crate::scenario) const FORMS: &str = "`create-topic NAME partitions=2 rep
     `abort-transaction NAME-0 producer=7 epoch=3 coordinator-epoch=0`, \
     `allow USER write topic NAME`, `deny …`, `remove-allow …`, `remove-deny …`, `list-acls`, `delete-password USER`.";
 
-/// Each command with an example.
+/// The name of each command, with an example.
 const COMMANDS: [(&str, &str); 35] = [
     ("create-topic", "create-topic orders partitions=2 replication-factor=3"),
     ("describe-topic", "describe-topic orders"),
@@ -75,7 +76,7 @@ const COMMANDS: [(&str, &str); 35] = [
     ("delete-password", "delete-password shop"),
 ];
 
-/// Reads `[[admin]]`. `end` is the end of the run.
+/// Parses `[[admin]]`. `end` is the time at which the run ends.
 pub(in crate::scenario) fn admin(
     root: &ReadTable<'_>,
     cluster: &Cluster,
@@ -100,8 +101,8 @@ pub(in crate::scenario) fn admin(
     Ok(commands)
 }
 
-/// All topics that a run may have, each with its largest number of partitions: those of `[[topics]]`, those that `[[admin]]`
-/// creates, and the `auto_created` ones that are neither.
+/// Returns every topic that a run may have, with its maximum number of partitions. The result includes the topics in `[[topics]]`,
+/// the topics that `[[admin]]` creates and any remaining `auto_created` topics.
 pub(in crate::scenario) fn topic_sizes(
     topics: &[NewTopic],
     auto_created: Vec<(String, u32)>,
@@ -114,7 +115,7 @@ pub(in crate::scenario) fn topic_sizes(
     });
     sizes.extend(created.flatten().map(|topic| (topic.name.clone(), topic.partitions)));
     for (name, partitions) in auto_created {
-        // A topic that the scenario creates has its own number of partitions, not the default.
+        // A topic that the scenario creates explicitly keeps its own partition count instead of the default.
         if !sizes.iter().any(|(other, _)| *other == name) {
             sizes.push((name, partitions));
         }
@@ -125,7 +126,7 @@ pub(in crate::scenario) fn topic_sizes(
     });
     for more in grown.flatten() {
         let topic = sizes.iter_mut().find(|(name, _)| *name == more.topic);
-        // A topic never gets fewer partitions, so the largest number has all that ever exist.
+        // A topic's partition count never decreases, so the maximum covers every partition that ever exists.
         topic.into_iter().for_each(|(_, size)| *size = (*size).max(more.count));
     }
     sizes
@@ -137,7 +138,7 @@ struct CommandReader<'r, 'a> {
     timeout: Duration,
 }
 
-/// The keys of Kafka that an operator sets and that have no effect in this simulation.
+/// Returns the Kafka configuration keys that admin commands set but that have no effect in the simulator.
 pub(in crate::scenario) fn without_effect(commands: &[(Instant, Command)]) -> Vec<String> {
     let mut keys = Vec::new();
     for (_, command) in commands {
@@ -208,7 +209,7 @@ impl<'a> CommandReader<'_, 'a> {
             ("abort-transaction", [partition, producer, epoch, coordinator_epoch]) => TransactionOrder::Abort {
                 partition: self.partition(partition)?,
                 producer: ProducerIdentity {
-                    id: ProducerId(self.number(&value(producer, "producer")?, "a producer id")?),
+                    id: ProducerId(self.number(&value(producer, "producer")?, "a producer ID")?),
                     epoch: ProducerEpoch(self.number(&value(epoch, "epoch")?, "an epoch")?),
                 },
                 coordinator_epoch: self.number(&value(coordinator_epoch, "coordinator-epoch")?, "an epoch")?,
@@ -246,7 +247,7 @@ impl<'a> CommandReader<'_, 'a> {
         Ok(Command::Group(order))
     }
 
-    /// In ms since 1970, or as a time since the start of the run.
+    /// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the start of the run.
     fn timestamp(&self, text: &str) -> Read<Timestamp> {
         match text.parse::<i64>() {
             Ok(ms) => Ok(Timestamp(ms)),
@@ -254,7 +255,8 @@ impl<'a> CommandReader<'_, 'a> {
         }
     }
 
-    /// A partition if the text ends with a number, else a topic. So a topic named `orders-0` cannot be given here.
+    /// Parses `text` as a partition if it ends with a number, and otherwise as a topic. A topic named `orders-0` therefore cannot
+    /// be specified.
     fn topic_or_partition(&self, text: &str) -> Read<(String, Option<PartitionIndex>)> {
         let is_partition = text.rsplit_once('-').is_some_and(|(_, number)| number.parse::<u32>().is_ok());
         if !is_partition {
@@ -265,18 +267,18 @@ impl<'a> CommandReader<'_, 'a> {
 
     fn misused(&self, command: &str) -> crate::scenario::ScenarioError {
         if let Some((_, example)) = COMMANDS.iter().find(|(known, _)| *known == command) {
-            return self.item.bad(format!("wrong arguments for `{command}`")).help(format!("write \"{example}\""));
+            return self.item.bad(format!("invalid arguments for `{command}`")).help(format!("expected a command such as \"{example}\""));
         }
-        let wrong = self.item.bad(format!("there is no admin command `{command}`"));
+        let wrong = self.item.bad(format!("unknown admin command `{command}`"));
         match nearest(command, COMMANDS.iter().map(|(known, _)| *known)) {
             Some(near) => wrong.help(format!("did you mean `{near}`?")),
-            None => wrong.help(format!("commands are {}", COMMANDS.map(|(known, _)| known).join(", "))),
+            None => wrong.help(format!("the valid commands are {}", COMMANDS.map(|(known, _)| known).join(", "))),
         }
     }
 
     fn create_partitions(&self, name: &str, count: &str) -> Read<Request> {
         let topic = topic_name(self.item, name)?;
-        // The new total and not the number of additional ones (`NewPartitions.increaseTo`).
+        // The count is the new total, not the number of partitions to add (`NewPartitions.increaseTo`).
         let count = self.number(count, "a number of partitions")?;
         Ok(CreatePartitionsRequest { topics: vec![MorePartitions { topic, count, assignment: Vec::new() }], timeout: self.timeout }
             .into())
@@ -284,31 +286,31 @@ impl<'a> CommandReader<'_, 'a> {
 
     fn reassign(&self, partition: &str, replicas: Option<&str>) -> Read<Request> {
         let replicas = replicas.map(|list| list.split(',').map(|word| self.broker(word)).collect::<Read<Vec<_>>>()).transpose()?;
-        // Without replicas the request cancels the reassignment (KIP-455).
+        // A request without replicas cancels the reassignment (KIP-455).
         let partitions = vec![Reassignment { partition: self.partition(partition)?, replicas }];
         Ok(AlterPartitionReassignmentsRequest { partitions, timeout: self.timeout }.into())
     }
 
     fn elect(&self, kind: ElectionType, which: &str) -> Read<Request> {
-        // A request without a list is for all partitions, as in Kafka.
+        // As in Kafka, a request without a partition list applies to all partitions.
         let partitions = if which == "all" { None } else { Some(vec![self.partition(which)?]) };
         Ok(ElectLeadersRequest { kind, partitions, timeout: self.timeout }.into())
     }
 
     fn delete_records(&self, partition: &str, offset: &str) -> Read<Request> {
         let partition = self.partition(partition)?;
-        // Without an offset the request deletes up to the high watermark; in Kafka the offset is then -1.
-        let offset = if offset == "end" { None } else { Some(Offset(self.number(offset, "an offset, or `end`")?)) };
+        // A request without an offset deletes records up to the high watermark. Kafka encodes this case as offset -1.
+        let offset = if offset == "end" { None } else { Some(Offset(self.number(offset, "an offset or `end`")?)) };
         Ok(DeleteRecordsRequest { partitions: vec![(partition, offset)], timeout: self.timeout }.into())
     }
 
     fn update_feature(&self, feature: &str) -> Read<Request> {
         let Some((name, word)) = feature.split_once('=') else { return Err(self.misused("update-feature")) };
         let Some(variant) = Variants::ALL.iter().find(|variant| variant.name == name) else {
-            let wrong = self.item.bad(format!("there is no feature `{name}`"));
+            let wrong = self.item.bad(format!("unknown feature `{name}`"));
             let near = nearest(name, Variants::ALL.iter().map(|variant| variant.name));
             return Err(
-                wrong.help(near.map_or_else(|| "[variants] lists them".to_owned(), |near| format!("did you mean `{near}`?")))
+                wrong.help(near.map_or_else(|| "the features are the keys of [variants]".to_owned(), |near| format!("did you mean `{near}`?")))
             );
         };
         let level = variant.words.iter().position(|other| *other == word).and_then(|index| u16::try_from(index).ok());
@@ -318,22 +320,22 @@ impl<'a> CommandReader<'_, 'a> {
         Ok(UpdateFeaturesRequest { updates: vec![(name.to_owned(), level)] }.into())
     }
 
-    /// `k4`, or with the directory id of its disk `k4 directory=2`.
+    /// Parses a voter such as `k4`, optionally with a directory ID as in `k4 directory=2`.
     fn voter(&self, name: &str, rest: &[&str]) -> Read<VoterKey> {
         let all = self.cluster.controllers();
         let voter = all.iter().find(|process| process.to_string() == name).copied();
         let voter = voter.ok_or_else(|| {
             let names: Vec<_> = all.iter().map(ProcessId::to_string).collect();
-            self.item.bad(format!("there is no controller `{name}`")).help(format!("there are {}", names.join(", ")))
+            self.item.bad(format!("unknown controller `{name}`")).help(format!("the controllers are {}", names.join(", ")))
         })?;
         let directory = match rest {
             [] => None,
             [word] => {
                 let number = word.strip_prefix("directory=");
-                let number = number.ok_or_else(|| self.item.bad(format!("`{word}` is not of the form directory=NUMBER")))?;
-                Some(DirectoryId(self.number(number, "a directory id")?))
+                let number = number.ok_or_else(|| self.item.bad(format!("expected directory=NUMBER, but found `{word}`")))?;
+                Some(DirectoryId(self.number(number, "a directory ID")?))
             }
-            [_, more, ..] => return Err(self.item.bad(format!("unexpected word `{more}`"))),
+            [_, more, ..] => return Err(self.item.bad(format!("unexpected argument `{more}`"))),
         };
         Ok(VoterKey { voter, directory })
     }
@@ -342,7 +344,7 @@ impl<'a> CommandReader<'_, 'a> {
         let (resource, _, rest) = self.resource("describe-configs", words)?;
         match rest {
             [] => Ok(crate::protocol::DescribeConfigsRequest { resource }.into()),
-            [word, ..] => Err(self.item.bad(format!("unexpected word `{word}`"))),
+            [word, ..] => Err(self.item.bad(format!("unexpected argument `{word}`"))),
         }
     }
 
@@ -351,7 +353,7 @@ impl<'a> CommandReader<'_, 'a> {
         let mut changes = Vec::new();
         for word in rest {
             let Some((key, value)) = word.split_once('=') else {
-                return Err(self.item.bad(format!("`{word}` is not of the form KEY=VALUE")));
+                return Err(self.item.bad(format!("expected KEY=VALUE, but found `{word}`")));
             };
             self.check_key(owner, key)?;
             changes.push(ConfigChange { resource: resource.clone(), key: key.to_owned(), value: Some(value.to_owned()) });
@@ -376,7 +378,7 @@ impl<'a> CommandReader<'_, 'a> {
         Ok(IncrementalAlterConfigsRequest { changes }.into())
     }
 
-    /// The resource, the owner of its keys, and the words after it.
+    /// Parses a configuration resource. Returns the resource, the owner of its configuration keys and the remaining words.
     fn resource<'w>(&self, verb: &str, words: &'w [&'a str]) -> Read<(ConfigResource, Owner, &'w [&'a str])> {
         match words {
             ["topic", name, rest @ ..] => Ok((ConfigResource::Topic(topic_name(self.item, name)?), Owner::Topic, rest)),
@@ -386,10 +388,11 @@ impl<'a> CommandReader<'_, 'a> {
         }
     }
 
-    /// Errors: Kafka has no such key. Values are not checked here, since the cluster answers with an error code.
+    /// Returns an error if `key` is not a Kafka configuration key. Values are not validated here, because the cluster rejects
+    /// invalid values with an error code.
     fn check_key(&self, owner: Owner, key: &str) -> Read<()> {
         if let Lookup::Unknown(_) = owner.lookup(key) {
-            // `configure` refuses the key as in a `config` table, with the same help.
+            // Call `configure` to report the same error and suggestion as for a `config` table.
             let given = Given::within(self.item, key, "");
             configure(owner, None, vec![given], |_, _| Ok(()), |_, _| Ok(()))?;
         }
@@ -399,7 +402,7 @@ impl<'a> CommandReader<'_, 'a> {
     fn partition(&self, text: &str) -> Read<NamedPartition> {
         let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse().ok()?)));
         let Some((topic, number)) = parts else {
-            return Err(self.item.bad(format!("`{text}` names no partition")).help(format!("its first partition is `{text}-0`")));
+            return Err(self.item.bad(format!("`{text}` is not a partition")).help(format!("add a partition number, as in `{text}-0`")));
         };
         Ok(NamedPartition { topic: topic_name(self.item, topic)?, partition: PartitionIndex(number) })
     }
@@ -407,7 +410,7 @@ impl<'a> CommandReader<'_, 'a> {
     fn broker(&self, text: &str) -> Read<BrokerId> {
         let number = text.strip_prefix('b').unwrap_or(text).parse::<u16>().ok();
         let number = number.filter(|number| (1..=BrokerSet::MAX).contains(number));
-        let wrong = || self.item.bad(format!("`{text}` is not a broker id from 1 to {}", BrokerSet::MAX));
+        let wrong = || self.item.bad(format!("`{text}` is not a broker ID from 1 to {}", BrokerSet::MAX));
         number.map(BrokerId).ok_or_else(wrong)
     }
 

@@ -1,8 +1,8 @@
-//! Reads times, percentages, rates and timestamps into integers.
+//! Parses times, percentages, rates and timestamps into integers.
 
 use crate::time::{Duration, Timestamp};
 
-/// The units of time, in µs.
+/// The supported time units and their lengths in microseconds.
 const UNITS: [(&str, u64); 7] = [
     ("us", 1),
     ("ms", 1_000),
@@ -13,17 +13,17 @@ const UNITS: [(&str, u64); 7] = [
     ("d", 86_400_000_000),
 ];
 
-/// The longest time in a scenario: about a hundred years.
+/// The longest time that a scenario can contain, which is about 100 years.
 const LONGEST: u64 = 36_525 * 86_400_000_000;
 
-/// For messages.
+/// The description of a time in error messages.
 pub(in crate::scenario) const TIME: &str = "a time such as \"400ms\" or \"1.284s\"";
 
-/// Reads `250us`, `1.5ms`, `1.284s`, `3min`, `2h`, `1d`, or several together with the larger unit first: `1m30s`. Errors: the
-/// message.
+/// Parses a time such as `250us`, `1.5ms`, `1.284s`, `3min`, `2h` or `1d`. Units can be combined with the largest unit first, as in
+/// `1m30s`. Returns an error message if the text is invalid.
 pub(crate) fn time(text: &str) -> Result<Duration, String> {
     let (mut rest, mut sum, mut unit_before) = (text, 0_u64, u64::MAX);
-    // The second condition makes an empty text fail like any other without a number.
+    // The second condition makes empty input fail like any other input that lacks a number.
     while !rest.is_empty() || sum == 0 && unit_before == u64::MAX {
         let end = rest.find(|letter: char| !letter.is_ascii_digit() && letter != '.').unwrap_or(rest.len());
         let (number, after) = rest.split_at(end);
@@ -34,60 +34,61 @@ pub(crate) fn time(text: &str) -> Result<Duration, String> {
         let (unit, after) = after.split_at(after.find(|letter: char| !letter.is_ascii_alphabetic()).unwrap_or(after.len()));
         let Some((_, unit_us)) = UNITS.iter().find(|(name, _)| *name == unit) else {
             let units: Vec<_> = UNITS.iter().map(|(name, _)| *name).collect();
-            return Err(format!("`{text}` has no unit of time: expected one of {}", units.join(", ")));
+            return Err(format!("`{text}` has no valid time unit: expected one of {}", units.join(", ")));
         };
         if *unit_us >= unit_before {
-            return Err(format!("`{text}` is not {TIME}: the larger unit comes first"));
+            return Err(format!("`{text}` is not {TIME}: units must be ordered from largest to smallest"));
         }
-        let us = decimal(number, *unit_us).ok_or_else(|| format!("`{text}` is not a whole number of us"))?;
+        let us = decimal(number, *unit_us).ok_or_else(|| format!("`{text}` is not a whole number of microseconds"))?;
         sum = sum.saturating_add(us);
         (rest, unit_before) = (after.trim_start(), *unit_us);
     }
-    if sum <= LONGEST { Ok(Duration(sum)) } else { Err(format!("`{text}` is longer than 36525d")) }
+    if sum <= LONGEST { Ok(Duration(sum)) } else { Err(format!("`{text}` exceeds the maximum of 36525d")) }
 }
 
-/// Writes a time so that [`time`] reads the same value.
+/// Formats a time so that [`time`] parses it back to the same value.
 pub(crate) fn time_text(span: Duration) -> String {
     let digits = format!("{}.{:06}", span.0 / 1_000_000, span.0 % 1_000_000);
     format!("{}s", digits.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// The highest rate of a producer: one record per µs, the resolution of time.
+/// The maximum rate of a producer, which is one record per microsecond because that is the clock's resolution.
 pub(in crate::scenario) const RATE_MAX: u64 = 1_000_000;
 
-/// Reads a rate in records per second, such as `200` or `0.5`. Returns records per million seconds. Errors: the message.
+/// Parses a rate in records per second, such as `200` or `0.5`, and returns it in records per million seconds. Returns an error
+/// message if the text is invalid.
 pub(in crate::scenario) fn rate(text: &str) -> Result<u64, String> {
     let rate = decimal(&text.replace('_', ""), 1_000_000).filter(|rate| (1..=RATE_MAX * 1_000_000).contains(rate));
     rate.ok_or_else(|| format!("`{text}` is not {RATE}"))
 }
 
-/// For messages.
-pub(in crate::scenario) const RATE: &str = "a number of records a second from 0.000001 to 1000000, such as 200 or 0.5";
+/// The description of a rate in error messages.
+pub(in crate::scenario) const RATE: &str = "a number of records per second from 0.000001 to 1000000, such as 200 or 0.5";
 
-/// Reads a time that may be negative, in µs. Errors: as [`time`].
+/// Parses a time that may be negative, and returns it in microseconds. The errors are the same as for [`time`].
 pub(in crate::scenario) fn shift(text: &str) -> Result<i64, String> {
     let (sign, rest) = match text.strip_prefix('-') {
         Some(rest) => (-1, rest),
         None => (1, text.strip_prefix('+').unwrap_or(text)),
     };
     let span = time(rest)?;
-    Ok(sign * i64::try_from(span.0).expect("the longest time fits"))
+    Ok(sign * i64::try_from(span.0).expect("the maximum time fits in an i64"))
 }
 
-/// Reads a percentage such as `5` or `0.25`. Returns parts per million. Errors: the message.
+/// Parses a percentage such as `5` or `0.25`, and returns it in parts per million. Returns an error message if the text is invalid.
 pub(in crate::scenario) fn percent(text: &str) -> Result<u32, String> {
     let ppm = decimal(text, 10_000).and_then(|ppm| u32::try_from(ppm).ok()).filter(|ppm| *ppm <= 1_000_000);
-    ppm.ok_or_else(|| format!("`{text}` is not a percentage from 0 to 100 with at most four decimals"))
+    ppm.ok_or_else(|| format!("`{text}` is not a percentage from 0 to 100 with at most four decimal places"))
 }
 
-/// The wall time at a time since the start of the run.
+/// Converts a time relative to the start of the run to a wall-clock timestamp.
 pub(in crate::scenario) fn since_start(shift_us: i64) -> Timestamp {
     Timestamp(Timestamp::RUN_START.0 + shift_us.div_euclid(1_000))
 }
 
-/// `number` × `scale`, if that is a whole number of 64 bits.
+/// Returns `number` × `scale`, or `None` if the product is not an integer that fits in 64 bits.
 fn decimal(number: &str, scale: u64) -> Option<u64> {
-    // Without floating point: 1.1ms is exactly 1,100 µs, on every machine.
+    // Avoid floating-point arithmetic, so that 1.1ms is exactly 1,100 µs on every platform.
     let (whole, fraction) = number.split_once('.').unwrap_or((number, "0"));
     if !is_digits(whole) || !is_digits(fraction) {
         return None;

@@ -1,4 +1,5 @@
-//! Reads `answer` of `[[faults]]`, such as `OffsetCommit=drop,from=3`. `tribunal test --answer` takes the same text.
+//! Parses the `response` key of `[[faults]]`, such as `OffsetCommit=drop,from=3`. `tribunal test --response-fault` accepts the same
+//! syntax.
 
 use crate::config::nearest;
 use crate::error::ErrorCode;
@@ -9,13 +10,14 @@ use crate::scenario::parts::fault_model::FaultAction;
 use crate::scenario::reader::amount;
 use crate::scenario::reader::scope::NamesInScope;
 
-/// For the schema and for messages.
-pub(in crate::scenario) const FORM: &str = "Harms the answers of brokers to clients: \"OffsetCommit=drop\" carries the request out and closes the connection, \
-    \"Produce=2s\" holds the answer back, \"Produce=NOT_ENOUGH_REPLICAS\" refuses the request. Then, with commas: from=2 for the second \
-    call on, times=3 or times=always (default: once), client=ID, topic=orders or orders-0, group=ID.";
+/// The description of the syntax, for the schema and for error messages.
+pub(in crate::scenario) const FORM: &str = "Injects a fault into the responses that brokers send to clients. \"OffsetCommit=drop\" processes the request \
+ and then closes the connection, \"Produce=2s\" delays the response, and \"Produce=NOT_ENOUGH_REPLICAS\" \
+ rejects the request. You can append these options, separated by commas: from=2 (start at the second \
+ request), times=3 or times=always (default: once), client=ID, topic=orders or orders-0, and group=ID.";
 
-/// The APIs whose answers can be harmed, as Kafka writes and numbers them: all that clients outside may call, except for ApiVersions,
-/// without which they cannot begin.
+/// The name and API key of each API that supports response faults. The list contains every API that external clients can call
+/// except ApiVersions, which clients need in order to connect.
 pub const ANSWERED_APIS: [(&str, u8); 52] = [
     ("Produce", 0),
     ("Fetch", 1),
@@ -71,7 +73,7 @@ pub const ANSWERED_APIS: [(&str, u8); 52] = [
     ("RemoveRaftVoter", 81),
 ];
 
-/// The APIs that are answered from what a broker knows, without a message that could be refused.
+/// The APIs that are served directly from a broker's state. These APIs have no simulated request that could be rejected.
 const NEVER_REFUSED: [&str; 8] = [
     "DescribeAcls",
     "CreateAcls",
@@ -83,7 +85,7 @@ const NEVER_REFUSED: [&str; 8] = [
     "ListConfigResources",
 ];
 
-/// The APIs whose requests name partitions, see [`Request::names_partition`](crate::protocol::Request::names_partition).
+/// The APIs whose requests contain partitions (see [`Request::names_partition`](crate::protocol::Request::names_partition)).
 const WITH_TOPICS: [&str; 8] = [
     "Produce",
     "Fetch",
@@ -95,7 +97,7 @@ const WITH_TOPICS: [&str; 8] = [
     "TxnOffsetCommit",
 ];
 
-/// The APIs whose requests name a group, see [`Request::group`](crate::protocol::Request::group).
+/// The APIs whose requests contain a group ID (see [`Request::group`](crate::protocol::Request::group)).
 const WITH_GROUP: [&str; 9] = [
     "JoinGroup",
     "SyncGroup",
@@ -108,11 +110,12 @@ const WITH_GROUP: [&str; 9] = [
     "TxnOffsetCommit",
 ];
 
-/// What is wrong with a text, and what to write.
+/// An error message and a suggested fix.
 struct Wrong(String, String);
 
 impl AnswerSpec {
-    /// Reads the form of `--answer`. Whether its names exist is not checked. Errors: what is wrong, and what to write.
+    /// Parses the syntax of `--response-fault`, without checking that the named clients, topics and groups exist. Returns an error
+    /// message with a suggestion if the text is invalid.
     pub fn read(text: &str) -> Result<Self, String> {
         Self::parse(text).map_err(|Wrong(what, help)| format!("{what}: {help}"))
     }
@@ -121,8 +124,8 @@ impl AnswerSpec {
         let mut parts = text.split(',').map(str::trim);
         let first = parts.next().and_then(|part| part.split_once('='));
         let Some((api, harm)) = first else {
-            let help = "it is API=drop, API=2s or API=ERROR, as in OffsetCommit=drop";
-            return Err(Wrong(format!("`{text}` does not say what happens to which answer"), help.to_owned()));
+            let help = "expected API=drop, API=2s or API=ERROR, such as OffsetCommit=drop";
+            return Err(Wrong(format!("invalid response fault `{text}`"), help.to_owned()));
         };
         let (api, number) = api_named(api)?;
         let harm = harm_named(api, harm)?;
@@ -130,7 +133,7 @@ impl AnswerSpec {
         for part in parts {
             let count = |value: &str| {
                 let count = value.parse().ok().filter(|count| *count > 0);
-                count.ok_or_else(|| Wrong(format!("`{part}` has no number from 1 on"), "write from=2, or times=3".to_owned()))
+                count.ok_or_else(|| Wrong(format!("`{part}` requires a positive integer"), "use a value such as from=2 or times=3".to_owned()))
             };
             match part.split_once('=') {
                 Some(("times", "always")) => spec.times = None,
@@ -140,16 +143,16 @@ impl AnswerSpec {
                 Some(("topic", value)) if !value.is_empty() => spec.topic = Some(named_by(api, "topic", value, &WITH_TOPICS)?),
                 Some(("group", value)) if !value.is_empty() => spec.group = Some(named_by(api, "group", value, &WITH_GROUP)?),
                 _ => {
-                    let help = "expected from=2 (the second call), times=3, times=always, client=ID, topic=orders, topic=orders-0 or \
-                        group=ID";
-                    return Err(Wrong(format!("`{part}` says nothing about an answer"), help.to_owned()));
+                    let help = "expected from=2 (start at the second request), times=3, times=always, client=ID, topic=orders, \
+                     topic=orders-0 or group=ID";
+                    return Err(Wrong(format!("invalid response fault option `{part}`"), help.to_owned()));
                 }
             }
         }
         Ok(spec)
     }
 
-    /// The client that such a text names.
+    /// Returns the value of the `client=` option in the text of a response fault.
     #[must_use]
     pub fn client_in(text: &str) -> Option<&str> {
         text.split(',').find_map(|part| part.trim().strip_prefix("client=")).filter(|client| !client.is_empty())
@@ -161,8 +164,8 @@ fn api_named(text: &str) -> Result<(&'static str, u8), Wrong> {
     let found = ANSWERED_APIS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text)).copied();
     found.ok_or_else(|| {
         let help = nearest(text, names()).map(|near| format!("did you mean `{near}`?"));
-        let help = help.unwrap_or_else(|| format!("there are {}", names().collect::<Vec<_>>().join(", ")));
-        Wrong(format!("there is no API `{text}`"), help)
+        let help = help.unwrap_or_else(|| format!("the supported APIs are {}", names().collect::<Vec<_>>().join(", ")));
+        Wrong(format!("unknown API `{text}`"), help)
     })
 }
 
@@ -171,38 +174,38 @@ fn harm_named(api: &str, text: &str) -> Result<AnswerHarm, Wrong> {
         return Ok(AnswerHarm::Drop);
     }
     if text.starts_with(|first: char| first.is_ascii_digit()) {
-        return amount::time(text).map(AnswerHarm::Hold).map_err(|why| Wrong(why, format!("write {api}=2s")));
+        return amount::time(text).map(AnswerHarm::Hold).map_err(|why| Wrong(why, format!("use a delay such as {api}=2s")));
     }
     let Some(code) = ErrorCode::ALL.iter().find(|code| code.name().eq_ignore_ascii_case(text)) else {
         let help = nearest(text, ErrorCode::ALL.iter().map(|code| code.name()).chain(["drop"]));
         let help = help.map(|near| format!("did you mean `{api}={near}`?"));
-        let what = format!("`{text}` is neither `drop` nor a time like 2s nor an error of Kafka");
-        return Err(Wrong(what, help.unwrap_or_else(|| format!("write {api}=drop, or an error like NOT_LEADER_OR_FOLLOWER"))));
+        let what = format!("`{text}` is not `drop`, a time such as 2s or a Kafka error code");
+        return Err(Wrong(what, help.unwrap_or_else(|| format!("use {api}=drop, or an error code such as NOT_LEADER_OR_FOLLOWER"))));
     };
     if NEVER_REFUSED.contains(&api) {
-        return Err(Wrong(format!("{api} cannot be refused"), format!("write {api}=drop or {api}=2s")));
+        return Err(Wrong(format!("a response fault cannot reject {api} requests"), format!("use {api}=drop or {api}=2s")));
     }
     Ok(AnswerHarm::Refuse(*code))
 }
 
-/// What a request must name. With other APIs the fault would never happen.
+/// Validates a `topic=` or `group=` filter. If the API's requests do not contain that field, the fault could never fire.
 fn named_by(api: &str, what: &str, value: &str, apis: &[&str]) -> Result<String, Wrong> {
     if apis.contains(&api) {
         return Ok(value.to_owned());
     }
-    Err(Wrong(format!("the requests of {api} name no {what}"), format!("those of {} do", apis.join(", "))))
+    Err(Wrong(format!("{api} requests do not contain a {what}"), format!("this filter works with {}", apis.join(", "))))
 }
 
 pub(in crate::scenario) fn answer(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let text = item.text()?;
     let mut spec = AnswerSpec::parse(text).map_err(|Wrong(what, help)| item.bad(what).help(help))?;
-    // Applications have names, topics and groups that no scenario knows before they connect.
+    // The names, topics and groups of external clients are not known until the clients connect.
     if !scope.clients.are_outside() {
         if let Some(client) = spec.clients.first().cloned() {
             match scope.clients_of_table(&client) {
                 Some(clients) => spec.clients = clients.iter().map(|client| scope.name_of(*client)).collect(),
                 None if scope.clients.all.iter().any(|(name, _)| *name == client) => {}
-                None => return Err(item.bad(format!("there is no client `{client}`")).help(scope.known_processes(&client))),
+                None => return Err(item.bad(format!("unknown client `{client}`")).help(scope.known_processes(&client))),
             }
         }
         if let Some(topic) = &spec.topic
@@ -245,15 +248,15 @@ mod tests {
     fn a_wrong_text_is_told_what_to_write() {
         for (text, part) in [
             ("drop", "OffsetCommit=drop"),
-            ("Comit=drop", "there is no API `Comit`"),
+            ("Comit=drop", "unknown API `Comit`"),
             ("OfsetCommit=drop", "did you mean `OffsetCommit`?"),
-            ("Produce=often", "neither `drop` nor a time"),
+            ("Produce=often", "is not `drop`, a time"),
             ("Produce=NOT_ENOUGH_REPLICA", "did you mean `Produce=NOT_ENOUGH_REPLICAS`?"),
-            ("Produce=2", "has no unit of time"),
+            ("Produce=2", "has no valid time unit"),
             ("Produce=drop,times=0", "times=3"),
             ("Produce=drop,when=now", "times=always"),
-            ("Produce=drop,group=packers", "name no group"),
-            ("CreateAcls=UNKNOWN_SERVER_ERROR", "write CreateAcls=drop"),
+            ("Produce=drop,group=packers", "do not contain a group"),
+            ("CreateAcls=UNKNOWN_SERVER_ERROR", "use CreateAcls=drop"),
         ] {
             let why = AnswerSpec::read(text).expect_err(text);
             assert!(why.contains(part), "{text}: {why}");

@@ -1,4 +1,5 @@
-//! Reads the application of a consumer: how it processes records (`processing`), and its other calls of the consumer (`do`).
+//! Parses a consumer's application. `processing` describes how the application processes records, and `do` lists its other calls to
+//! the consumer.
 
 use crate::client::application::{ApplicationSetup, CommitMode, WriteSetup};
 use crate::config::{AutoOffsetReset, ConsumerConfig};
@@ -32,13 +33,13 @@ const COMMIT_MODES: [CommitMode; 7] = [
 pub(in crate::scenario) const PROMISES: &[&str] = &["at-least-once", "at-most-once", "none", "exactly-once"];
 const PROMISE_VALUES: [Promise; 4] = [Promise::AtLeastOnce, Promise::AtMostOnce, Promise::None, Promise::ExactlyOnce];
 
-/// The prefix of settings for `writes` and its producer.
+/// The prefix of the settings for `writes` and for the application's producer.
 pub(in crate::scenario) const WRITING: &str = "processing.writes.";
 
 const ACTIONS: [&str; 9] =
     ["pause", "resume", "seek", "subscribe", "subscribe-pattern", "assign", "unsubscribe", "commit", "close"];
 
-/// Reads `processing` and its settings `processing.KEY` and `processing.writes.KEY`.
+/// Parses `processing` and applies the settings `processing.KEY` and `processing.writes.KEY`.
 pub(in crate::scenario) fn application(
     name: &str,
     consumer: &ReadTable<'_>,
@@ -65,7 +66,8 @@ pub(in crate::scenario) fn application(
     setup.writes = writes(written.as_ref(), of_writes)?;
     let is_transactional = setup.writes.as_ref().is_some_and(|writes| writes.config.transactional_id.is_some());
     match (&mut setup.writes, setup.commit == CommitMode::Transaction) {
-        // Each instance has an id of its own: its offsets have the generation that fences it (KIP-447).
+        // Each instance uses a separate transactional ID. Zombie instances are fenced by the group generation that accompanies
+        // their offsets (KIP-447).
         (Some(writes), true) if !is_transactional => {
             let is_off = |item: KeyItem<'_>| {
                 let entries = item.entries().unwrap_or_default();
@@ -73,7 +75,7 @@ pub(in crate::scenario) fn application(
             };
             if written.as_ref().and_then(|table| table.get("config")).is_some_and(is_off) {
                 return Err(
-                    consumer.bad("`writes`: `enable.idempotence` cannot be `false`: transactions need an idempotent producer")
+                    consumer.bad("`enable.idempotence` cannot be `false` in `writes`, because transactions require an idempotent producer")
                 );
             }
             writes.config.transactional_id = Some(std::sync::Arc::new(name.to_owned()));
@@ -81,27 +83,27 @@ pub(in crate::scenario) fn application(
         }
         (Some(_), true) => {}
         (None, true) => {
-            return Err(consumer.bad("`commit = \"transaction\"` needs `writes`").help("writes = { topic = \"results\" }"));
+            return Err(consumer.bad("`commit = \"transaction\"` requires `writes`").help("add a key such as writes = { topic = \"results\" }"));
         }
         (_, false) if is_transactional => {
-            return Err(consumer.bad("results with a transactional id need `commit = \"transaction\"`"));
+            return Err(consumer.bad("a `transactional.id` in `writes` requires `commit = \"transaction\"`"));
         }
         (_, false) => {}
     }
     if setup.commit == CommitMode::Transaction && config.group_id.is_none() {
-        let help = "add `group`: the offsets of a group are committed with the results";
-        return Err(consumer.bad("`commit = \"transaction\"` needs a group").help(help));
+        let help = "add `group`, because each transaction commits the group's offsets together with the output records";
+        return Err(consumer.bad("`commit = \"transaction\"` requires a consumer group").help(help));
     }
     written.iter().chain(&table).for_each(ReadTable::close);
-    // An application that commits itself would otherwise commit twice.
+    // Disable auto-commit if the application commits manually, because offsets would otherwise be committed twice.
     if setup.commit != CommitMode::Auto && !says_auto_commit {
         config.enable_auto_commit = false;
     }
     Ok((setup, promise))
 }
 
-/// The promise of an application without `promise`. An application that seeks, or that starts at the end of a log without a
-/// committed offset, promises nothing, since it may skip records.
+/// Returns the processing guarantee of an application that does not set `promise`. An application provides no guarantee if it may
+/// skip records, either by seeking or by starting at the end of the log when there is no committed offset.
 pub(in crate::scenario) fn default_promise(
     setup: &ApplicationSetup,
     config: &ConsumerConfig,
@@ -119,23 +121,23 @@ pub(in crate::scenario) fn default_promise(
         CommitMode::BeforeProcessing if !config.enable_auto_commit => Promise::AtMostOnce,
         CommitMode::Transaction if skips_nothing => Promise::ExactlyOnce,
         CommitMode::BeforeProcessing | CommitMode::Never | CommitMode::Transaction => Promise::None,
-        // Nothing is committed at all.
+        // With auto-commit disabled, the application never commits.
         CommitMode::Auto if !config.enable_auto_commit => Promise::None,
         CommitMode::Auto | CommitMode::AfterProcessing | CommitMode::AfterProcessingAsync | CommitMode::EachRecord => {
-            // Automatic commits cover records that a worker has not processed yet.
+            // Auto-commit can commit records that the worker has not processed yet.
             let commits_ahead = config.enable_auto_commit && setup.hands_over;
             if skips_nothing && !commits_ahead { Promise::AtLeastOnce } else { Promise::None }
         }
     }
 }
 
-/// The value of a word whose shape has been checked.
+/// Returns the value that corresponds to `text`, which must already have been validated against `words`.
 fn word<T: Copy>(text: &str, words: &[&str], values: &[T]) -> T {
     let index = words.iter().position(|word| *word == text);
-    index.and_then(|index| values.get(index).copied()).expect("the shape allows only these words")
+    index.and_then(|index| values.get(index).copied()).expect("the word was validated against its shape")
 }
 
-/// Reads `do`.
+/// Parses a consumer's `do` list.
 pub(in crate::scenario) fn commands(table: &ReadTable<'_>, scope: &NamesInScope, has_group: bool) -> Read<Vec<(Instant, Command)>> {
     let mut commands = Vec::new();
     for table in table.tables("do", &APPLICATION_COMMAND)? {
@@ -143,7 +145,7 @@ pub(in crate::scenario) fn commands(table: &ReadTable<'_>, scope: &NamesInScope,
         let item = action(&table)?;
         // `KafkaConsumer` throws an InvalidGroupIdException for these calls (KIP-289).
         if !has_group && matches!(item.key, "subscribe" | "subscribe-pattern" | "commit") {
-            return Err(item.bad(format!("`{}` needs a group", item.key)).help("group = \"g1\""));
+            return Err(item.bad(format!("`{}` requires a consumer group", item.key)).help("add a key such as group = \"g1\""));
         }
         commands.push((at, Command::Consume(command(&item, scope)?)));
         table.close();
@@ -151,13 +153,13 @@ pub(in crate::scenario) fn commands(table: &ReadTable<'_>, scope: &NamesInScope,
     Ok(commands)
 }
 
-/// The action of an entry.
+/// Returns the single action of a `do` entry.
 fn action<'a>(table: &ReadTable<'a>) -> Read<KeyItem<'a>> {
     let mut found: Option<KeyItem<'a>> = None;
     for key in ACTIONS {
         let Some(item) = table.get(key) else { continue };
         if let Some(first) = &found {
-            return Err(item.bad(format!("an entry has one action, and this one has `{}`", first.key)));
+            return Err(item.bad(format!("an entry can have only one action, but this entry already has `{}`", first.key)));
         }
         found = Some(item);
     }
@@ -179,24 +181,24 @@ fn command(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<ConsumerCommand> {
     })
 }
 
-/// An action whose only value is `true`.
+/// Parses an action whose only valid value is `true`.
 fn flag(item: &KeyItem<'_>, command: ConsumerCommand) -> Read<ConsumerCommand> {
-    if item.truth()? { Ok(command) } else { Err(item.bad(format!("`{} = false` does nothing", item.key))) }
+    if item.truth()? { Ok(command) } else { Err(item.bad(format!("`{} = false` has no effect", item.key))) }
 }
 
 fn named(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<NamedPartition>> {
     Ok(partitions(item, scope)?.into_iter().map(|(topic, partition)| NamedPartition { topic, partition }).collect())
 }
 
-/// A list of partitions, or `true` for all that are assigned.
+/// Parses a list of partitions, or `true` for all assigned partitions.
 fn named_or_all(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<NamedPartition>> {
     match item.truth() {
         Ok(true) => Ok(Vec::new()),
-        Ok(false) => Err(item.bad(format!("`{} = false` does nothing", item.key))),
+        Ok(false) => Err(item.bad(format!("`{} = false` has no effect", item.key))),
         Err(_) => match named(item, scope)? {
-            // An empty list stands for all partitions in the command, which is hardly what the file means.
+            // The command would interpret an empty list as all partitions, which is unlikely to be what the author intended.
             none if none.is_empty() => {
-                Err(item.bad(format!("`{}` must not be empty", item.key)).help("`true` is for all partitions"))
+                Err(item.bad(format!("`{}` must not be empty", item.key)).help("use `true` to select all partitions"))
             }
             some => Ok(some),
         },
@@ -222,7 +224,7 @@ fn seek_to(item: &KeyItem<'_>) -> Read<SeekTo> {
         (Some(offset), None) => SeekTo::Offset(Offset(offset.number(0, i64::MAX)?)),
         (None, Some(item)) => SeekTo::Timestamp(timestamp(&item)?),
         (None, None) | (Some(_), Some(_)) => {
-            return Err(item.bad(format!("`{}` needs either `offset` or `timestamp`", item.key)));
+            return Err(item.bad(format!("`{}` requires exactly one of `offset` and `timestamp`", item.key)));
         }
     };
     table.close();

@@ -1,4 +1,4 @@
-//! Reads `[chaos]`: random faults.
+//! Parses `[chaos]`, which configures random faults.
 
 use crate::config::nearest;
 use crate::scenario::error::Read;
@@ -11,14 +11,14 @@ use crate::time::{Duration, Instant};
 
 macro_rules! chaos_kinds {
     ($($kind:ident $word:literal)*) => {
-        /// The words for the kinds of random faults.
+        /// The names of the kinds of random faults.
         pub(in crate::scenario) const CHAOS_KINDS: &[&str] = &[$($word),*];
 
-        /// The kinds, in the same order.
+        /// The kinds of random faults, in the same order as their names.
         const KINDS: &[ChaosKind] = &[$(ChaosKind::$kind),*];
 
         impl ChaosKind {
-            /// The word in `[chaos] kinds`.
+            /// Returns the name of this kind in the `kinds` list of `[chaos]`.
             #[must_use]
             pub fn word(self) -> &'static str {
                 match self { $(Self::$kind => $word),* }
@@ -60,10 +60,10 @@ chaos_kinds! {
     Jitter "jitter"
 }
 
-/// What `[chaos]` says.
+/// The parsed contents of `[chaos]`.
 pub(in crate::scenario) struct ReadChaos {
     pub(in crate::scenario) chaos: Option<Chaos>,
-    /// Whether a disk that has the only copy of a topic with one replica loses nothing.
+    /// Whether random faults protect a disk that holds the only replica of a topic.
     pub(in crate::scenario) spares_single_copies: bool,
     pub(in crate::scenario) is_swarm: bool,
 }
@@ -90,7 +90,7 @@ pub(in crate::scenario) fn chaos(root: &ReadTable<'_>, scope: &NamesInScope) -> 
         let index = CHAOS_KINDS.iter().position(|kind| *kind == word.written());
         let kind = index.and_then(|index| KINDS.get(index).copied());
         let near = nearest(word.written(), CHAOS_KINDS.iter().copied()).unwrap_or_default();
-        kinds.push(kind.ok_or_else(|| word.bad(format!("there is no kind `{}` (`{near}`?)", word.written())))?);
+        kinds.push(kind.ok_or_else(|| word.bad(format!("unknown fault kind `{}` (did you mean `{near}`?)", word.written())))?);
     }
     if kinds.is_empty() {
         return Err(item.bad("`kinds` must not be empty"));

@@ -1,7 +1,7 @@
-//! The clients of a scenario: their names, their process ids, the tables that define several, and their groups.
+//! Collects the names, process IDs and consumer groups of a scenario's clients, including the tables that define several clients.
 //!
-//! Invariant: client numbers have no gap. Producers come first, then consumers, the admin client and services, except for those with a
-//! `number`: a saved session keeps the order in which its clients were started.
+//! Invariant: client numbers have no gaps. Producers are numbered first, followed by consumers, the admin client and services. A
+//! client with an explicit `number` is exempt, so that a saved session preserves the order in which its clients started.
 
 use std::collections::BTreeSet;
 
@@ -13,17 +13,17 @@ use crate::scenario::format::client_tables::{CONSUMER, PRODUCER, SERVICE};
 use crate::scenario::format::document::{KeyItem, ReadTable};
 use crate::scenario::parts::model::Scenario;
 
-/// Whether no client may have this name.
+/// Returns whether `name` is reserved and cannot be used for a client.
 pub(crate) fn is_reserved(name: &str) -> bool {
     RESERVED.contains(&name)
 }
 
-/// The id of the admin client.
+/// The ID of the admin client.
 pub(in crate::scenario) const ADMIN_ID: &str = "admin";
-/// The largest `count` of a table.
+/// The maximum `count` of a table.
 pub(in crate::scenario) const COUNT_MAX: i64 = 10_000;
 
-/// Words that have a meaning where clients are named.
+/// The words that have a special meaning wherever a client name can appear.
 const RESERVED: [&str; 12] = [
     ADMIN_ID,
     "world",
@@ -41,16 +41,17 @@ const RESERVED: [&str; 12] = [
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::scenario) struct ClientNames {
-    /// In the order of their numbers.
+    /// All clients, sorted by number.
     pub all: Vec<(String, ProcessId)>,
     pub producers: Vec<ProcessId>,
     pub consumers: Vec<ProcessId>,
     pub services: Vec<ProcessId>,
-    /// The clients of each table with a `count`, by its id.
+    /// The clients of each table that has a `count`, keyed by the table's ID.
     pub tables: Vec<(String, Vec<ProcessId>)>,
     /// The consumers of each group.
     pub groups: Vec<(String, Vec<ProcessId>)>,
-    /// Some consumers read nothing by themselves: they stand for applications outside, see `live::outside`.
+    /// Whether some clients represent external applications (see `live::outside`). Such consumers do not read anything on their
+    /// own.
     has_applications: bool,
 }
 
@@ -58,20 +59,20 @@ impl ClientNames {
     pub(in crate::scenario) fn read(root: &ReadTable<'_>, settings: &Settings<'_>) -> Read<Self> {
         let mut clients = Self::default();
         let mut taken: BTreeSet<String> = BTreeSet::new();
-        // Before all others, which get the numbers that are left.
+        // Reserve the explicit numbers first. The other clients receive the remaining numbers.
         let numbered = numbered(root)?;
         let mut free = (1..=u16::MAX).filter(|number| numbered.binary_search_by_key(number, |(other, _)| *other).is_err());
         let mut next =
-            |table: &ReadTable<'_>| free.next().map(ProcessId::Client).ok_or_else(|| table.bad("there are too many clients"));
+            |table: &ReadTable<'_>| free.next().map(ProcessId::Client).ok_or_else(|| table.bad("too many clients"));
         for (list, spec) in [("producers", &PRODUCER), ("consumers", &CONSUMER)] {
             for table in root.tables(list, spec)? {
                 let item = table.need("id");
                 let id = client_id(&item)?;
                 let names = if list == "consumers" { names_of(&table, &id)? } else { vec![id.clone()] };
-                // With a `count` the id itself is taken too: in a fault it stands for all clients of the table.
+                // With a `count`, the table's ID is also reserved, because a fault can use it to target all of the table's clients.
                 for name in names.iter().chain(names.first().filter(|first| **first != id).map(|_| &id)) {
                     if !taken.insert(name.clone()) {
-                        return Err(item.bad(format!("there are two clients named `{name}`")));
+                        return Err(item.bad(format!("duplicate client name `{name}`")));
                     }
                 }
                 let own = number_of(&table)?;
@@ -93,22 +94,22 @@ impl ClientNames {
             let item = table.need("id");
             let id = client_id(&item)?;
             if !taken.insert(id.clone()) {
-                return Err(item.bad(format!("there are two clients named `{id}`")));
+                return Err(item.bad(format!("duplicate client name `{id}`")));
             }
             clients.add_service(&id, next(&table)?);
         }
         clients.all.sort_by_key(|(_, process)| *process);
         let count = clients.all.len();
-        // The world finds a process by its number, so there must be no gap.
+        // The simulator indexes processes by number, so the numbers must not have gaps.
         match numbered.iter().find(|(number, _)| usize::from(*number) > count) {
             Some((number, item)) => {
-                Err(item.bad(format!("there is no client {number}: there are {count}, including the admin client")))
+                Err(item.bad(format!("client number {number} is out of range: the number of clients is {count}, including the admin client")))
             }
             None => Ok(clients),
         }
     }
 
-    /// The clients of a scenario that is read already.
+    /// Collects the clients of a scenario that has already been parsed.
     pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
         let mut clients = Self::default();
         for producer in &scenario.producers {
@@ -128,7 +129,7 @@ impl ClientNames {
         clients
     }
 
-    /// Whether clients may come that the scenario does not have.
+    /// Returns whether clients that the scenario does not define may connect.
     pub(in crate::scenario) fn are_outside(&self) -> bool {
         self.has_applications || (self.producers.is_empty() && self.consumers.is_empty())
     }
@@ -141,7 +142,7 @@ impl ClientNames {
     fn add_service(&mut self, name: &str, process: ProcessId) {
         self.all.push((name.to_owned(), process));
         self.services.push(process);
-        // The program has groups that the scenario does not know.
+        // A service may use consumer groups that the scenario does not list.
         self.has_applications = true;
     }
 
@@ -157,12 +158,12 @@ impl ClientNames {
     }
 }
 
-/// The client with the `number` of a table.
+/// Returns the process ID given by a table's `number` key, if it has one.
 pub(in crate::scenario) fn number_of(table: &ReadTable<'_>) -> Read<Option<ProcessId>> {
     table.get("number").map(|item| item.number(1, COUNT_MAX).map(ProcessId::Client)).transpose()
 }
 
-/// The numbers in the tables of clients, in order.
+/// Returns the explicit numbers in all client tables, in ascending order.
 fn numbered<'a>(root: &ReadTable<'a>) -> Read<Vec<(u16, KeyItem<'a>)>> {
     let mut all: Vec<(u16, KeyItem<'a>)> = Vec::new();
     for (list, spec) in [("producers", &PRODUCER), ("consumers", &CONSUMER)] {
@@ -170,10 +171,10 @@ fn numbered<'a>(root: &ReadTable<'a>) -> Read<Vec<(u16, KeyItem<'a>)>> {
             let Some(item) = table.get("number") else { continue };
             let number = item.number(1, COUNT_MAX)?;
             if list == "consumers" && table.has("count") {
-                return Err(item.bad("several clients cannot have one number"));
+                return Err(item.bad("`number` cannot be combined with `count`"));
             }
             if all.iter().any(|(other, _)| *other == number) {
-                return Err(item.bad(format!("there are two clients numbered {number}")));
+                return Err(item.bad(format!("duplicate client number {number}")));
             }
             all.push((number, item));
         }
@@ -189,14 +190,14 @@ fn put(lists: &mut Vec<(String, Vec<ProcessId>)>, name: &str, process: ProcessId
     }
 }
 
-/// The names of the clients of a table: its id, or with a `count` `c1-1`, `c1-2` and so on.
+/// Returns the names of a table's clients. The result is the table's ID or, with a `count`, `c1-1`, `c1-2` and so on.
 pub(in crate::scenario) fn names_of(table: &ReadTable<'_>, id: &str) -> Read<Vec<String>> {
     let Some(item) = table.get("count") else { return Ok(vec![id.to_owned()]) };
     let count: i64 = item.number(1, COUNT_MAX)?;
     Ok((1..=count).map(|number| format!("{id}-{number}")).collect())
 }
 
-/// The group of a consumer: that of `--set`, else of `config`, else of `group`.
+/// Returns a consumer's group. `--set` takes precedence over `config`, which takes precedence over `group`.
 pub(in crate::scenario) fn group_of(table: &ReadTable<'_>, settings: &Settings<'_>, names: &[&str]) -> Read<Option<String>> {
     let mut group = table.get("group").map(|item| item.text().map(str::to_owned)).transpose()?;
     if let Some(config) = table.get("config") {
@@ -207,7 +208,7 @@ pub(in crate::scenario) fn group_of(table: &ReadTable<'_>, settings: &Settings<'
         let set = settings.of(Owner::Consumer, name).into_iter().rfind(|given| given.key == "group.id");
         group = set.map(|given| given.value).or(group);
     }
-    // An empty name in a setting takes the consumer out of its group.
+    // A setting with an empty group name removes the consumer from its group.
     Ok(group.filter(|group| !group.is_empty()))
 }
 
@@ -215,14 +216,14 @@ fn client_id(item: &KeyItem<'_>) -> Read<String> {
     let id = item.text()?;
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
     if !id.starts_with(|letter: char| letter.is_ascii_alphabetic()) || !id.chars().all(is_legal) {
-        let wrong = item.bad(format!("`{id}` is not a valid client id"));
-        return Err(wrong.help("an id is a letter, then letters, digits, `_` and `-`"));
+        let wrong = item.bad(format!("`{id}` is not a valid client ID"));
+        return Err(wrong.help("an ID starts with a letter, followed by letters, digits, `_` or `-`"));
     }
     let digits = id.strip_prefix(['b', 'k']);
     if digits.is_some_and(|digits| !digits.is_empty() && digits.chars().all(|digit| digit.is_ascii_digit())) {
         return Err(item
-            .bad(format!("`{id}` is a server's name"))
-            .help("brokers are b1, b2 and so on, controllers k1, k2 and so on"));
+            .bad(format!("`{id}` is reserved for a server"))
+            .help("brokers are named b1, b2 and so on, and controllers are named k1, k2 and so on"));
     }
     if RESERVED.contains(&id) {
         return Err(item.bad(format!("`{id}` is a reserved name")));

@@ -1,4 +1,4 @@
-//! Reads `[[producers]]`, and the producers of applications that write.
+//! Parses `[[producers]]`, and the producers of consumer applications that write output records.
 
 use bytes::Bytes;
 
@@ -28,7 +28,7 @@ use crate::time::{Instant, Timestamp};
 const SETTABLE: Settable =
     Settable { word: "producer", spec: &PRODUCER, own: &["start", "user"], within: Some("load"), kafkas: &[] };
 
-/// The reader of all clients.
+/// The shared state for parsing all clients.
 pub(in crate::scenario) struct Clients<'r, 'a> {
     pub root: &'r ReadTable<'a>,
     pub profile: Profile,
@@ -40,7 +40,8 @@ pub(in crate::scenario) struct Clients<'r, 'a> {
 }
 
 impl Clients<'_, '_> {
-    /// The defaults of the cluster's release that differ from today's. Clients have the same release as their cluster.
+    /// Returns the defaults of the cluster's Kafka release that differ from the latest release. Clients use the same release as
+    /// their cluster.
     pub(in crate::scenario) fn defaults(&self, owner: Owner) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
         let profile = self.profile;
         self.release.into_iter().flat_map(move |release| release.defaults(owner, profile))
@@ -53,12 +54,12 @@ impl Clients<'_, '_> {
 
     fn producer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope) -> Read<ProducerSpec> {
         let name = table.need("id").text()?.to_owned();
-        let named = scope.process_named(&name).expect("the scope has every client");
-        // The scope knows the number already. Reading the key marks it as used, see `ReadTable::close`.
+        let named = scope.process_named(&name).expect("the scope contains every client");
+        // The scope already has the number. The key is read again only to mark it as read (see `ReadTable::close`).
         let process = number_of(table)?.unwrap_or(named);
         let SortedSettings { own, within: of_load, kafkas } = SETTABLE.sort(self.settings.of(Owner::Producer, &name))?;
         let config = self.producer_config(Some(table), &format!("producer.{name}"), kafkas)?;
-        // `security` reads it. Reading the key marks it as used, see `ReadTable::close`.
+        // `security` parses this key. It is read here only to mark it as read (see `ReadTable::close`).
         table.get("user");
         let item = table.need("topic");
         let (topic, partition) = scope.topic_or_partition(&item)?;
@@ -71,15 +72,15 @@ impl Clients<'_, '_> {
             calls.push(transaction_call(&call, scope)?);
         }
         let transactions = table.get("transactions").map(|item| transaction_plan(&item)).transpose()?;
-        // Without a transactional id the calls would mean nothing (Kafka's `IllegalStateException`).
+        // These calls are invalid without a transactional ID, and Kafka throws an `IllegalStateException` for them.
         if config.transactional_id.is_none()
             && let Some(item) = table.get("transactions").or(table.get("do"))
         {
             return Err(item
-                .bad(format!("`{}` needs a transactional id", item.key))
-                .help("config = { \"transactional.id\" = \"t1\" }"));
+                .bad(format!("`{}` requires a transactional ID", item.key))
+                .help("add a key such as config = { \"transactional.id\" = \"t1\" }"));
         }
-        // An application whose calls are not named makes transactions by itself.
+        // An application without explicit transaction calls manages its transactions automatically.
         let transactions = transactions.or_else(|| calls.is_empty().then(TransactionPlan::default));
         let transactions = transactions.filter(|_| config.transactional_id.is_some());
         let load = load(table.get("load").as_ref(), &of_load, scope)?;
@@ -90,7 +91,8 @@ impl Clients<'_, '_> {
         Ok(ProducerSpec { setup, start, sends, calls, load })
     }
 
-    /// Reads `writes` of a consumer's application and the settings for it. `None` when there are neither.
+    /// Parses the `writes` table of a consumer's application and applies its settings. Returns `None` if there is no table and no
+    /// setting.
     pub(in crate::scenario) fn writes(
         &mut self,
         table: Option<&ReadTable<'_>>,
@@ -102,7 +104,8 @@ impl Clients<'_, '_> {
             return Ok(None);
         }
         let inner = |given: &Given<'_>| given.key.strip_prefix(WRITING).unwrap_or_default().to_owned();
-        // `writes` has keys of its own beside those of its producer. A misspelled key belongs to those that it resembles.
+        // A setting may refer to a key of `writes` or to a producer key. A misspelled key is attributed to whichever set it
+        // resembles.
         let is_own = |given: &Given<'_>| {
             let key = inner(given);
             let is_kafkas = !matches!(Owner::Producer.lookup(&key), Lookup::Unknown(_));
@@ -113,30 +116,31 @@ impl Clients<'_, '_> {
         let target = over.get("topic", |item| scope.topic_or_partition(item))?;
         let above = over.get("above", |item| item.whole(i64::MIN, i64::MAX))?;
         let Some((topic, partition)) = target else {
-            let given = own.first().or(of_producer.first()).expect("without a table there is a setting");
-            let wrong = given.bad_key("`writes` needs a topic");
-            return Err(wrong.help(format!("set `{WRITING}topic` as well")));
+            let given = own.first().or(of_producer.first()).expect("there is a setting if there is no table");
+            let wrong = given.bad_key("`writes` requires a topic");
+            return Err(wrong.help(format!("also set `{WRITING}topic`")));
         };
         let of_producer = of_producer.into_iter().map(|given| given.named(&inner(&given))).collect();
         let config = self.producer_config(table, &format!("consumer.{consumer}.processing.writes"), of_producer)?;
         Ok(Some(WriteSetup { topic, partition, above, config }))
     }
 
-    /// Reads the configuration of a producer. `path` is its name in warnings.
+    /// Parses a producer's configuration. `path` identifies the producer in warnings.
     fn producer_config(&mut self, table: Option<&ReadTable<'_>>, path: &str, settings: Vec<Given<'_>>) -> Read<ProducerConfig> {
         let mut config = ProducerConfig::of(self.profile);
         for (key, value) in self.defaults(Owner::Producer) {
-            config.set(key, value).expect("a test sets every default in the table of releases");
+            config.set(key, value).expect("a test verifies that every release default is valid");
         }
-        // Such a file expects the outcome that it had before producers could be idempotent.
+        // Edition 1 files expect the behavior from before producers could be idempotent.
         config.enable_idempotence &= self.edition > 1;
         let item = table.and_then(|table| table.get("config"));
         let configured = configure(Owner::Producer, item.as_ref(), settings, |key, value| config.set(key, value), |_, _| Ok(()))?;
-        // Kafka raises a default that is too low, but refuses a value that was set (`KafkaProducer.configureDeliveryTimeout`).
+        // Kafka raises a default delivery timeout that is too low, but rejects an explicit value
+        // (`KafkaProducer.configureDeliveryTimeout`).
         let is_set = configured.has("delivery.timeout.ms");
         config.settle(is_set).map_err(|error| configured.refuse(table, &error))?;
         let is_lenient = self.release.is_some_and(|release| release.major < 4);
-        // Before 3.0 the default is acks=1, and gives way to an idempotence that is written out.
+        // Before Kafka 3.0, the default is acks=1, but explicitly enabling idempotence changes it to acks=all.
         if is_lenient && config.enable_idempotence && !configured.has("acks") {
             config.acks = Acks::All;
         }
@@ -153,16 +157,16 @@ pub(in crate::scenario) const CALL_WORDS: &[&str] = &["init", "begin", "commit",
 const CALLS: [TransactionCall; 5] =
     [TransactionCall::Init, TransactionCall::Begin, TransactionCall::Commit, TransactionCall::Abort, TransactionCall::SendOffsets];
 
-/// Reads an entry of a producer's `do`.
+/// Parses an entry of a producer's `do` list.
 fn transaction_call(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<(Instant, TransactionCall, Option<Box<ConsumedOffsets>>)> {
     let at = scope.moment(&table.need("at"))?;
     let call = table.need("call");
     let index = CALL_WORDS.iter().position(|word| *word == call.written());
-    let called = index.and_then(|index| CALLS.get(index).copied()).expect("the shape allows only these words");
+    let called = index.and_then(|index| CALLS.get(index).copied()).expect("the word was validated against its shape");
     let offsets = table.get("offsets").map(|item| consumed_offsets(&item, scope)).transpose()?;
     if offsets.is_some() != (called == TransactionCall::SendOffsets) {
-        let help = "offsets = { group = \"g1\", partition = \"orders-0\", offset = 5 }";
-        return Err(call.bad("`offsets` belongs to `send-offsets`, which needs it").help(help));
+        let help = "`send-offsets` takes a key such as offsets = { group = \"g1\", partition = \"orders-0\", offset = 5 }";
+        return Err(call.bad("`offsets` is required for `send-offsets` and is not allowed for other calls").help(help));
     }
     table.close();
     Ok((at, called, offsets.map(Box::new)))
@@ -204,7 +208,7 @@ fn record(table: &ReadTable<'_>, scope: &NamesInScope, topic: &str, named: Optio
     let partition = match table.get("partition") {
         None => None,
         Some(item) if named.is_some() => {
-            return Err(item.bad("the `topic` of the producer is already a partition"));
+            return Err(item.bad("`partition` cannot be set, because the producer's `topic` already names a partition"));
         }
         Some(item) => {
             let number: u32 = item.number(0, PARTITIONS_MAX)?;
@@ -223,23 +227,23 @@ fn record(table: &ReadTable<'_>, scope: &NamesInScope, topic: &str, named: Optio
     Ok((at, record))
 }
 
-/// Records per million seconds: as many as a process can take, at 5 µs for each turn.
+/// The maximum rate in records per million seconds. A simulated process needs 5 µs per turn and cannot send faster.
 const RATE_MAX: u64 = 200_000 * 1_000_000;
 
-/// Reads the load of a producer and the settings for it. `None` when there are neither.
+/// Parses a producer's `load` and applies its settings. Returns `None` if there is no table and no setting.
 fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope) -> Read<Option<Load>> {
     let table = item.map(|item| item.table(&LOAD)).transpose()?;
     let over = TableOverlay::new(&LOAD, table.as_ref(), "load.", settings)?;
     let wrong = |why: &str| match (settings.first(), item) {
         (Some(given), _) => given.bad_key(why),
-        (None, item) => item.expect("without a setting there is a table").bad(why),
+        (None, item) => item.expect("there is a table if there is no setting").bad(why),
     };
     let Some(rate) = over.get("rate", rate)? else {
-        return if settings.is_empty() { Ok(None) } else { Err(wrong("a load needs `rate`").help("set `load.rate` as well")) };
+        return if settings.is_empty() { Ok(None) } else { Err(wrong("`load` requires `rate`").help("also set `load.rate`")) };
     };
     if rate > RATE_MAX {
-        let help = "a simulated process takes 5 µs for each: use several producers";
-        return Err(wrong("a producer sends at most 200000 records per second").help(help));
+        let help = "a simulated process needs 5 µs per record, so use several producers for a higher rate";
+        return Err(wrong("a producer can send at most 200000 records per second").help(help));
     }
     let load = Load {
         from: over.or("from", Instant::ZERO, |item| scope.moment(item))?,
@@ -255,16 +259,16 @@ fn load(item: Option<&KeyItem<'_>>, settings: &[Given<'_>], scope: &NamesInScope
         table.close();
     }
     if load.from >= load.until {
-        return Err(wrong("`until` of a load must be later than `from`"));
+        return Err(wrong("a load's `until` must be later than its `from`"));
     }
-    // A tombstone deletes the value of a key, and a compacted topic refuses records without a key.
+    // A tombstone deletes the value of a key, and a compacted topic rejects records without a key.
     if load.tombstones > 0 && load.keys == 0 {
-        return Err(wrong("tombstones need keys, and `keys` is 0"));
+        return Err(wrong("tombstones require keys, but `keys` is 0"));
     }
     Ok(Some(load))
 }
 
-/// Reads the shift of CreateTimes against the time of sending: one value or a range, in µs.
+/// Parses the offset of CreateTime from the send time, given as one value or a range. Returns the bounds in microseconds.
 fn shifts(item: &KeyItem<'_>) -> Read<(i64, i64)> {
     if item.text().is_ok() {
         return item.shift().map(|shift| (shift, shift));
@@ -272,11 +276,11 @@ fn shifts(item: &KeyItem<'_>) -> Read<(i64, i64)> {
     let bounds = item.items()?.iter().map(KeyItem::shift).collect::<Read<Vec<_>>>()?;
     match bounds[..] {
         [least, most] if least <= most => Ok((least, most)),
-        _ => Err(item.bad("the first of `timestamps` must not be later than the second")),
+        _ => Err(item.bad("the first value of `timestamps` must not be greater than the second")),
     }
 }
 
-/// Reads a timestamp: ms since 1970, or a time since the start of the run.
+/// Parses a timestamp, given in milliseconds since the Unix epoch or as a time relative to the start of the run.
 pub(in crate::scenario) fn timestamp(item: &KeyItem<'_>) -> Read<Timestamp> {
     match item.text() {
         Ok(_) => Ok(amount::since_start(item.shift()?)),

@@ -1,4 +1,4 @@
-//! Reads `[cluster]`, `[[servers]]` and `[variants]`.
+//! Parses `[cluster]`, `[[servers]]` and `[variants]`.
 
 use crate::config::{BrokerConfig, ConfigError, Owner, Profile, Release, Synonym, TopicConfig, Variants};
 use crate::event::counted;
@@ -11,17 +11,17 @@ use crate::scenario::parts::model::{Cluster, ServerSpec};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Instant;
 
-const TESTED: &str = "a test sets every default in the table of releases";
+const TESTED: &str = "a test verifies that every release default is valid";
 
 impl Cluster {
-    /// The voters of the metadata quorum at the start of the run.
+    /// Returns the voters of the metadata quorum at the start of the run.
     #[must_use]
     pub fn voters(&self) -> Vec<ProcessId> {
         let voter = |number| if self.is_combined { ProcessId::Broker(BrokerId(number)) } else { ProcessId::Controller(number) };
         (1..=self.voters).map(voter).collect()
     }
 
-    /// The servers with the controller role: the voters, then the standbys.
+    /// Returns the servers with the controller role, with the voters before the standbys.
     #[must_use]
     pub fn controllers(&self) -> Vec<ProcessId> {
         let first = if self.is_combined { 1 } else { self.voters + 1 };
@@ -29,7 +29,7 @@ impl Cluster {
         self.voters().into_iter().chain(standbys).collect()
     }
 
-    /// The brokers, then the controllers that are not brokers as well.
+    /// Returns the brokers, followed by the dedicated controllers.
     pub fn servers(&self) -> impl Iterator<Item = ProcessId> {
         let brokers = (1..=self.brokers).map(|number| ProcessId::Broker(BrokerId(number)));
         brokers.chain(self.controllers().into_iter().filter(|process| matches!(process, ProcessId::Controller(_))))
@@ -45,7 +45,7 @@ impl Cluster {
         racks.get(usize::from(number).checked_sub(1)?).map(String::as_str)
     }
 
-    /// In order, each once.
+    /// Returns the names of all racks, sorted and without duplicates.
     #[must_use]
     pub fn all_racks(&self) -> Vec<String> {
         let mut racks: Vec<String> = self.racks.iter().chain(&self.controller_racks).cloned().collect();
@@ -54,14 +54,14 @@ impl Cluster {
         racks
     }
 
-    /// The `[[servers]]` entry of a server.
+    /// Returns a server's `[[servers]]` entry, if it has one.
     #[must_use]
     pub fn spec_of(&self, server: ProcessId) -> Option<&ServerSpec> {
         self.servers.iter().find(|spec| spec.process == server)
     }
 }
 
-/// Reads `[cluster]`. Also returns the keys without effect.
+/// Parses `[cluster]`. Also returns the configuration keys that have no effect in the simulator.
 pub(in crate::scenario) fn cluster(
     root: &ReadTable<'_>,
     profile: Profile,
@@ -73,14 +73,14 @@ pub(in crate::scenario) fn cluster(
     let standbys: u16 = table.or("standby-controllers", 0, |item| item.number(0, i64::from(u16::MAX)))?;
     let is_combined = table.or("combined", false, KeyItem::truth)?;
     if let Some(item) = table.get("controllers").filter(|_| is_combined && voters > brokers) {
-        let wrong = item.bad(format!("{voters} controllers need {voters} brokers, but there are {brokers}"));
-        return Err(wrong.help("with `combined = true` the first brokers are the voters"));
+        let wrong = item.bad(format!("{voters} combined controllers require {voters} brokers, but the cluster has only {brokers}"));
+        return Err(wrong.help("with `combined = true`, the first brokers act as the voters"));
     }
-    // Combined voters are brokers and have their racks.
+    // Voters in combined mode are brokers, so they use the brokers' racks.
     let alone = standbys + if is_combined { 0 } else { voters };
     let release = table.or("kafka", None, |item| Ok(Release::named(item.written())))?;
-    // Kafka differs: `auto.create.topics.enable` is off by default. Clients start together with the admin client, and one that is
-    // faster would have the topics of the scenario created with default settings.
+    // Kafka differs: `auto.create.topics.enable` is disabled by default. Clients start at the same time as the admin client, so a
+    // faster client would otherwise cause the scenario's topics to be created with default settings.
     let mut config = BrokerConfig { auto_create_topics: false, ..BrokerConfig::of(profile) };
     let mut topic_defaults = TopicConfig::of(profile);
     if let Some(release) = release {
@@ -118,7 +118,7 @@ fn racks(table: &ReadTable<'_>, key: &str, count: u16, what: &str) -> Read<Vec<S
         let name = member.text()?;
         let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.');
         if name.is_empty() || !name.chars().all(is_legal) {
-            return Err(member.bad(format!("`{name}` is not a valid rack name")).help("write letters, digits, `_`, `-` and `.`"));
+            return Err(member.bad(format!("`{name}` is not a valid rack name")).help("use only letters, digits, `_`, `-` and `.`"));
         }
         racks.push(name.to_owned());
     }
@@ -126,7 +126,7 @@ fn racks(table: &ReadTable<'_>, key: &str, count: u16, what: &str) -> Read<Vec<S
         return Ok(racks);
     }
     let wrong = format!("`{key}` has {}, but the cluster has {}", counted(racks.len(), "rack"), counted(count, what));
-    Err(item.bad(wrong).help(format!("every {what} needs one")))
+    Err(item.bad(wrong).help(format!("list exactly one rack for each {what}")))
 }
 
 pub(in crate::scenario) fn servers(
@@ -146,14 +146,14 @@ pub(in crate::scenario) fn servers(
             return Err(item.bad(format!("`{}` is listed twice", item.written())));
         }
         if !table.has("start") && !table.has("config") {
-            return Err(table.bad("a server needs `start`, `config` or both"));
+            return Err(table.bad("a [[servers]] entry requires `start`, `config` or both"));
         }
         let start = table.or("start", Instant::ZERO, |item| scope.moment(item))?;
-        // It contains the settings of `--set`. The keys of a single server override them, as they override [cluster].
+        // The cluster's configuration already includes `--set`. A server's own keys override both `--set` and [cluster].
         let mut config = cluster.config.clone();
         let own = table.get("config");
         let set_default = |_: &'static Synonym, value: &str| {
-            let why = "the defaults of topics are the same on all servers, so it belongs to [cluster]".to_owned();
+            let why = "topic defaults are shared by all servers, so set this key in [cluster]".to_owned();
             Err(ConfigError::BadValue { key: "config", value: value.to_owned(), why })
         };
         let configured = configure(Owner::Broker, own.as_ref(), Vec::new(), |key, value| config.set(key, value), set_default)?;
@@ -165,7 +165,7 @@ pub(in crate::scenario) fn servers(
     Ok(servers)
 }
 
-/// The variants in force: those of the release, overridden by `[variants]`, overridden by settings.
+/// Returns the behavior variants in effect. Settings override `[variants]`, which overrides the defaults of the Kafka release.
 pub(in crate::scenario) fn variants(root: &ReadTable<'_>, release: Option<Release>, settings: &Settings<'_>) -> Read<Variants> {
     let mut variants = release.map_or_else(Variants::default, Release::variants);
     if let Some(item) = root.get("variants") {

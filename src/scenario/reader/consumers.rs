@@ -1,4 +1,4 @@
-//! Reads `[[consumers]]`. `applications` reads what their applications do.
+//! Parses `[[consumers]]`. The `applications` module parses the behavior of their applications.
 
 use crate::client::consumer::{ConsumerSetup, StartFrom};
 use crate::config::{AutoOffsetReset, ConfigError, ConsumerConfig, GroupProtocol, Owner, Release, Value};
@@ -25,7 +25,7 @@ const SETTABLE: Settable = Settable {
     kafkas: &[("group", "group.id"), ("instance", "group.instance.id")],
 };
 
-/// The first release with the consumer protocol (KIP-848).
+/// The first Kafka release that supports the consumer rebalance protocol (KIP-848).
 const CONSUMER_PROTOCOL: &str = "4.0";
 
 impl Clients<'_, '_> {
@@ -44,25 +44,25 @@ impl Clients<'_, '_> {
 
     fn consumer(&mut self, table: &ReadTable<'_>, scope: &NamesInScope, member: &TableMember<'_>) -> Read<ConsumerSpec> {
         let name = member.name.clone();
-        let named = scope.process_named(&name).expect("the scope has every client");
-        // The scope knows the number already. Reading the key marks it as used, see `ReadTable::close`.
+        let named = scope.process_named(&name).expect("the scope contains every client");
+        // The scope already has the number. The key is read again only to mark it as read (see `ReadTable::close`).
         let process = number_of(table)?.unwrap_or(named);
         let mut settings = self.settings.of(Owner::Consumer, member.id);
         if member.crew.is_some() {
-            // After those of the whole table, which they override.
+            // A consumer's own settings are applied last, so that they override the settings for the entire table.
             settings.extend(self.settings.of(Owner::Consumer, &name));
         }
         let SortedSettings { own, within: of_application, kafkas } = SETTABLE.sort(settings)?;
         let (mut config, says_auto_commit) = self.consumer_config(table, member, kafkas)?;
         let writes = |table: Option<&ReadTable<'_>>, settings: Vec<Given<'_>>| self.writes(table, settings, scope, &member.name);
         let (application, promise) = application(&member.name, table, &of_application, &mut config, says_auto_commit, writes)?;
-        // `security` reads it. Reading the key marks it as used, see `ReadTable::close`.
+        // `security` parses this key. It is read here only to mark it as read (see `ReadTable::close`).
         table.get("user");
         let reads = Reads::read(table, scope)?;
         let group = config.group_id.clone();
         // `KafkaConsumer.subscribe` throws an InvalidGroupIdException without `group.id` (KIP-289).
         if let Some(item) = reads.needs_group.as_ref().filter(|_| group.is_none()) {
-            let wrong = item.bad(format!("`{}` needs a group", item.key));
+            let wrong = item.bad(format!("`{}` requires a consumer group", item.key));
             return Err(wrong.help("set `group`, or list partitions in `assign`"));
         }
         let over = TableOverlay::new(&CONSUMER, Some(table), "", &own)?;
@@ -95,7 +95,7 @@ impl Clients<'_, '_> {
         Ok(ConsumerSpec { setup, start, commands, crew: member.crew.clone(), promise })
     }
 
-    /// The configuration, and whether `enable.auto.commit` is set in it.
+    /// Returns the consumer's configuration, and whether it sets `enable.auto.commit` explicitly.
     fn consumer_config(
         &mut self,
         table: &ReadTable<'_>,
@@ -104,14 +104,14 @@ impl Clients<'_, '_> {
     ) -> Read<(ConsumerConfig, bool)> {
         let mut config = ConsumerConfig::of(self.profile);
         for (key, value) in self.defaults(Owner::Consumer) {
-            config.set(key, value).expect("a test sets every default in the table of releases");
+            config.set(key, value).expect("a test verifies that every release default is valid");
         }
         for (word, key) in [("group", "group.id"), ("instance", "group.instance.id")] {
             let Some(item) = table.get(word) else { continue };
             if item.text()?.is_empty() {
                 return Err(item.bad(format!("`{word}` must not be empty")));
             }
-            config.set(key, item.text()?).expect("names may be any text");
+            config.set(key, item.text()?).expect("any string is a valid ID");
         }
         let item = table.get("config");
         let configured = configure(Owner::Consumer, item.as_ref(), settings, |key, value| config.set(key, value), |_, _| Ok(()))?;
@@ -120,20 +120,20 @@ impl Clients<'_, '_> {
         if let Some(given) = configured.given.iter().rev().find(|given| given.key == "group.protocol") {
             let is_old = self.release.is_some_and(|release| Release::named(CONSUMER_PROTOCOL).is_some_and(|first| release < first));
             if is_old && config.group_protocol == GroupProtocol::Consumer {
-                let wrong = given.bad_value("this release does not have the consumer protocol");
-                return Err(wrong.help(format!("KIP-848 needs kafka = \"{CONSUMER_PROTOCOL}\" or newer")));
+                let wrong = given.bad_value("this Kafka release does not support the consumer rebalance protocol");
+                return Err(wrong.help(format!("KIP-848 requires kafka = \"{CONSUMER_PROTOCOL}\" or later")));
             }
         }
         refuse_as_kafka(&configured, &config, table)?;
-        // Two members of a group cannot have the same static name.
+        // Two members of a group cannot share a static member ID.
         if let (Some(instance), Some(_)) = (&config.group_instance_id, &member.crew) {
             let own = format!("{instance}-{}", member.index + 1);
-            config.group_instance_id = Value::parse(&own).expect("names may be any text");
+            config.group_instance_id = Value::parse(&own).expect("any string is a valid ID");
         }
         Ok((config, configured.has("enable.auto.commit")))
     }
 
-    /// The start position without `from`. Members of a group start at the offsets that their group has committed.
+    /// Returns the initial position of a consumer that does not set `from`. Group members start at the group's committed offsets.
     fn default_start(table: &ReadTable<'_>, config: &ConsumerConfig, reads: &Reads<'_>, name: &str) -> Read<StartFrom> {
         match config.auto_offset_reset {
             _ if config.group_id.is_some() || reads.assign.is_empty() => Ok(StartFrom::Configured),
@@ -142,8 +142,8 @@ impl Clients<'_, '_> {
             AutoOffsetReset::ByDuration(_) => Ok(StartFrom::Configured),
             // The first poll would throw a NoOffsetForPartitionException.
             AutoOffsetReset::None => {
-                let wrong = table.bad(format!("the consumer `{name}` has no start position"));
-                Err(wrong.help("with auto.offset.reset = \"none\" it needs `from`"))
+                let wrong = table.bad(format!("consumer `{name}` has no initial position"));
+                Err(wrong.help("set `from`, which is required with auto.offset.reset = \"none\""))
             }
         }
     }
@@ -151,21 +151,21 @@ impl Clients<'_, '_> {
 
 /// One of the consumers that a table defines.
 struct TableMember<'n> {
-    /// The id of the table.
+    /// The ID of the table.
     id: &'n str,
     name: String,
-    /// The index among the consumers of the table, from 0.
+    /// The zero-based index of the consumer within the table.
     index: u64,
-    /// The id of the table, if it has a `count`.
+    /// The ID of the table, if the table has a `count`.
     crew: Option<String>,
 }
 
-/// The initial assignment or subscription.
+/// A consumer's initial assignment or subscription.
 struct Reads<'a> {
     assign: Vec<(String, PartitionIndex)>,
     topics: Vec<String>,
     pattern: Option<String>,
-    /// The key that only a member of a group may have.
+    /// The `topics` or `pattern` item, if present. Both keys require a consumer group.
     needs_group: Option<KeyItem<'a>>,
 }
 
@@ -173,15 +173,15 @@ impl<'a> Reads<'a> {
     fn read(table: &ReadTable<'a>, scope: &NamesInScope) -> Read<Self> {
         let (assign, topics, pattern) = (table.get("assign"), table.get("topics"), table.get("pattern"));
         let given: Vec<_> = [&assign, &topics, &pattern].into_iter().flatten().collect();
-        // In Kafka the three are mutually exclusive as well (`SubscriptionState`).
+        // Kafka also treats these three options as mutually exclusive (`SubscriptionState`).
         if let [first, second, ..] = given[..] {
             return Err(
-                second.bad(format!("`assign`, `topics` and `pattern` exclude each other, and this consumer has `{}`", first.key))
+                second.bad(format!("`assign`, `topics` and `pattern` are mutually exclusive, but this consumer already has `{}`", first.key))
             );
         }
         if given.is_empty() && !table.has("do") {
             let wrong = table.bad("this consumer has nothing to read");
-            return Err(wrong.help("assign = [\"orders-0\"], or group = \"g1\" and topics = [\"orders\"]"));
+            return Err(wrong.help("add assign = [\"orders-0\"], or add group = \"g1\" and topics = [\"orders\"]"));
         }
         let needs_group = topics.clone().or_else(|| pattern.clone());
         Ok(Self {
@@ -228,8 +228,8 @@ pub(in crate::scenario) fn pattern_text(item: &KeyItem<'_>) -> Read<String> {
 
 fn start_from(item: &KeyItem<'_>, reads: &Reads<'_>) -> Read<StartFrom> {
     if reads.needs_group.is_some() {
-        let wrong = item.bad("`from` needs `assign`: a member of a group starts at the committed offset");
-        return Err(wrong.help("without a committed offset `auto.offset.reset` decides"));
+        let wrong = item.bad("`from` requires `assign`, because a group member starts at its committed offset");
+        return Err(wrong.help("use `auto.offset.reset` to choose the position when there is no committed offset"));
     }
     match item.text() {
         Ok("beginning") => return Ok(StartFrom::Beginning),
@@ -240,19 +240,19 @@ fn start_from(item: &KeyItem<'_>, reads: &Reads<'_>) -> Read<StartFrom> {
     let from = match (table.get("offset"), table.get("timestamp")) {
         (Some(offset), None) => StartFrom::Offset(Offset(offset.number(0, i64::MAX)?)),
         (None, Some(item)) => StartFrom::Timestamp(timestamp(&item)?),
-        (None, None) | (Some(_), Some(_)) => return Err(item.bad("`from` needs either `offset` or `timestamp`")),
+        (None, None) | (Some(_), Some(_)) => return Err(item.bad("`from` requires exactly one of `offset` and `timestamp`")),
     };
     table.close();
     Ok(from)
 }
 
-/// Keys that a consumer with the consumer protocol does not have, since the coordinator decides.
+/// The keys that are invalid with the consumer rebalance protocol, because the coordinator controls these values.
 const OF_THE_CLASSIC_PROTOCOL: [&str; 3] = ["partition.assignment.strategy", "heartbeat.interval.ms", "session.timeout.ms"];
 
-/// Refuses what the constructor of `KafkaConsumer` refuses (`ConsumerConfig.postProcessParsedConfig` and the validators of
-/// `ConsumerConfig`).
+/// Rejects the configurations that the `KafkaConsumer` constructor rejects (see `ConsumerConfig.postProcessParsedConfig` and the
+/// validators in `ConsumerConfig`).
 ///
-/// Settings may withdraw what the file says: an empty name removes the name, and `group.protocol=consumer` removes the keys of the
+/// Settings can undo values from the file. An empty ID removes the ID, and `group.protocol=consumer` removes the keys of the
 /// classic protocol.
 fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: &ReadTable<'_>) -> Read<()> {
     let is_blank =
@@ -268,15 +268,15 @@ fn refuse_as_kafka(configured: &Configured<'_>, config: &ConsumerConfig, table: 
         });
         return classic.map_or(Ok(()), |(_, given)| {
             let wrong = given.bad_key(format!("`{}` cannot be set when group.protocol=consumer", given.key));
-            Err(wrong.help("the coordinator decides, see the broker keys that begin with `group.consumer.`"))
+            Err(wrong.help("the coordinator controls this value through the broker keys that start with `group.consumer.`"))
         });
     }
-    // Only a consumer with a group has heartbeats. Without one Kafka does not compare the two (`Heartbeat`).
+    // Only group members send heartbeats, so Kafka compares the two values only if there is a group (`Heartbeat`).
     if config.group_id.is_some() && config.heartbeat_interval >= config.session_timeout {
         let error = ConfigError::BadValue {
             key: "heartbeat.interval.ms",
             value: config.heartbeat_interval.as_millis().to_string(),
-            why: format!("it must be lower than session.timeout.ms, which is {}", config.session_timeout.as_millis()),
+            why: format!("the value must be less than session.timeout.ms, which is {}", config.session_timeout.as_millis()),
         };
         return Err(configured.refuse(Some(table), &error));
     }

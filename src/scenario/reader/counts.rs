@@ -1,4 +1,5 @@
-//! Expected counts: `counts = { elections = "<= 2" }`. The names are those of `check::Counts`, with `-` for `_`.
+//! Parses expected counts, such as `counts = { elections = "<= 2" }`. The names come from `check::Counts`, with `-` in place of
+//! `_`.
 
 use crate::check::Counts;
 use crate::config::nearest;
@@ -6,7 +7,7 @@ use crate::scenario::error::Read;
 use crate::scenario::format::document::ReadTable;
 use crate::scenario::parts::model::{Comparison, CountSpec};
 
-/// `<=` comes before `<`, since the first sign that matches is taken.
+/// The comparison operators. `<=` precedes `<`, because the first matching operator wins.
 const SIGNS: [(&str, Comparison); 6] = [
     ("<=", Comparison::AtMost),
     (">=", Comparison::AtLeast),
@@ -27,10 +28,10 @@ pub(in crate::scenario) fn counts(table: &ReadTable<'_>) -> Read<Vec<CountSpec>>
     for entry in item.entries()? {
         let name = entry.item.key;
         if !names.iter().any(|known| known == name) {
-            let wrong = entry.item.source.mistake(&entry.key_span, format!("there is no count `{name}`"));
+            let wrong = entry.item.source.mistake(&entry.key_span, format!("unknown count `{name}`"));
             return Err(match nearest(name, names.iter().map(String::as_str)) {
                 Some(near) => wrong.help(format!("did you mean `{near}`?")),
-                None => wrong.help(format!("counts are {}", names.join(", "))),
+                None => wrong.help(format!("the valid counts are {}", names.join(", "))),
             });
         }
         let text = entry.item.text()?;
@@ -38,7 +39,7 @@ pub(in crate::scenario) fn counts(table: &ReadTable<'_>) -> Read<Vec<CountSpec>>
         let parsed = parsed.and_then(|(number, comparison)| Some((comparison, number.trim().parse::<u64>().ok()?)));
         let Some((comparison, number)) = parsed else {
             let wrong = entry.item.bad(format!("`{text}` is not a comparison"));
-            return Err(wrong.help("write one of <, <=, =, !=, >=, > and a whole number, such as \"<= 2\""));
+            return Err(wrong.help("expected one of <, <=, =, !=, >= or > followed by an integer, such as \"<= 2\""));
         };
         counts.push(CountSpec { count: name.to_owned(), comparison, number });
     }
@@ -46,7 +47,7 @@ pub(in crate::scenario) fn counts(table: &ReadTable<'_>) -> Read<Vec<CountSpec>>
 }
 
 impl CountSpec {
-    /// The count in a run.
+    /// Returns the value of this count in a run.
     #[must_use]
     pub fn actual(&self, counts: &Counts) -> u64 {
         counts.by_name(&self.count).unwrap_or(0)
@@ -65,7 +66,7 @@ impl CountSpec {
         }
     }
 
-    /// The comparison as it is written: `<= 2`.
+    /// Formats the comparison as it is written in the file, such as `<= 2`.
     #[must_use]
     pub fn wanted(&self) -> String {
         let sign = SIGNS.iter().find(|(_, comparison)| *comparison == self.comparison).map_or("", |(sign, _)| sign);

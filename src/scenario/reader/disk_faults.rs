@@ -1,4 +1,4 @@
-//! Reads the faults of disks: `disk` and `lose-file` of `[[faults]]`.
+//! Parses the `disk` and `lose-file` actions of `[[faults]]`.
 
 use crate::config::nearest;
 use crate::event::DiskFault;
@@ -12,9 +12,10 @@ use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
 use crate::time::Duration;
 
-/// All forms of names of files, for the schema.
+/// The description of the file syntax, for the schema.
 pub(in crate::scenario) const FILE_FORM: &str =
-    "Which files: a partition (orders-0), a name (quorum-state), a log directory (d1); files are lost also by orders-0/index.";
+    "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log directory (d1). \
+     `lose-file` also accepts one kind of file in a partition (orders-0/index).";
 
 /// The values of `fault`, in the order of [`FAULTS`].
 pub(in crate::scenario) const DISK_WORDS: &[&str] =
@@ -32,7 +33,7 @@ const FAULTS: [DiskFault; 9] = [
     DiskFault::Stalled,
 ];
 
-/// The names of files, as in Kafka. Segments and indexes are named by their extension.
+/// The file names that Kafka uses. Segments and indexes are identified by their extension.
 const FILES: [(&str, FileKind); 10] = [
     ("log", FileKind::Segment),
     ("index", FileKind::OffsetIndex),
@@ -46,24 +47,24 @@ const FILES: [(&str, FileKind); 10] = [
     (".kafka_cleanshutdown", FileKind::Named(FileName::CleanShutdown)),
 ];
 
-/// The default of `stall`.
+/// The default value of `stall`.
 const STALL: Duration = Duration::from_millis(500);
 /// The name of the metadata log.
 pub(in crate::scenario) const METADATA: &str = "__cluster_metadata";
 
-/// Reads `disk = { of = …, fault = …, file = …, times = … }`.
+/// Parses `disk = { of = …, fault = …, file = …, times = … }`.
 pub(in crate::scenario) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&DISK_FAULT)?;
     let of = table.need("of");
     let targets = side(scope, &of, AllowedTargets::Server)?;
     let word = table.need("fault");
     let index = DISK_WORDS.iter().position(|other| *other == word.written());
-    let fault = index.and_then(|index| FAULTS.get(index).copied()).expect("the shape allows only these words");
+    let fault = index.and_then(|index| FAULTS.get(index).copied()).expect("the word was validated against its shape");
     let named = table.get("file");
     let file = named.as_ref().map(|item| failing(item, scope)).transpose()?;
     let stall = table.or("stall", STALL, KeyItem::time)?;
     if let Some(item) = table.get("stall").filter(|_| fault != DiskFault::Stalled) {
-        return Err(item.bad(format!("`stall` needs `fault = \"stalls\"`, not \"{}\"", word.written())));
+        return Err(item.bad(format!("`stall` requires `fault = \"stalls\"`, not \"{}\"", word.written())));
     }
     let times = table.get("times").map(|item| item.number(1, TIMES_MAX)).transpose()?;
     table.close();
@@ -77,19 +78,19 @@ pub(in crate::scenario) fn disk(item: &KeyItem<'_>, scope: &NamesInScope) -> Rea
     Ok((FaultAction::Disk { targets, fault, file, times, stall }, text))
 }
 
-/// The files of `disk`: those of a partition, of a name or of a log directory.
+/// Parses the `file` key of `disk`, which names a partition, a file or a log directory.
 fn failing(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
     match file(item, scope)? {
-        // A rule for a partition strikes its segments and no other files.
+        // A disk fault on a partition affects only the partition's segments.
         FileSpec::InPartition(..) => {
-            let wrong = item.bad("a disk fault is for a partition or for a file name, not for both");
-            Err(wrong.help("write `orders-0` or `leader-epoch-checkpoint`"))
+            let wrong = item.bad("a disk fault can target a partition or a file name, but not both");
+            Err(wrong.help("use a value such as `orders-0` or `leader-epoch-checkpoint`"))
         }
         file @ (FileSpec::Partition(..) | FileSpec::Named(_) | FileSpec::Directory(_)) => Ok(file),
     }
 }
 
-/// Reads `lose-file = { of = …, file = … }`.
+/// Parses `lose-file = { of = …, file = … }`.
 pub(in crate::scenario) fn lose_file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&LOSE_FILE)?;
     let of = table.need("of");
@@ -100,14 +101,14 @@ pub(in crate::scenario) fn lose_file(item: &KeyItem<'_>, scope: &NamesInScope) -
     Ok((FaultAction::LoseFile { target, file }, format!("lose {} of {}", named.written(), of.written())))
 }
 
-/// `orders-0`, `leader-epoch-checkpoint`, `orders-0/leader-epoch-checkpoint`, `d1`.
+/// Parses a file selector such as `orders-0`, `leader-epoch-checkpoint`, `orders-0/leader-epoch-checkpoint` or `d1`.
 fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
     let text = item.text()?;
     if let Some((folder, name)) = text.split_once('/') {
         let (topic, partition) = partition(item, scope, folder)?;
         return Ok(FileSpec::InPartition(topic, partition, kind(item, name)?));
     }
-    // Partitions of a topic `d1` are `d1-0` and so on, which is no number after the `d`.
+    // A partition of a topic named `d1`, such as `d1-0`, does not match, because `1-0` is not a number.
     if let Some(number) = text.strip_prefix('d').and_then(|number| number.parse().ok()) {
         return Ok(FileSpec::Directory(LogDirectory(number)));
     }
@@ -119,7 +120,7 @@ fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
     match kind(item, text)? {
         FileKind::Named(name) => Ok(FileSpec::Named(name)),
         FileKind::Segment | FileKind::OffsetIndex | FileKind::TimeIndex => {
-            Err(item.bad(format!("`{text}` files are in the directories of partitions")).help(format!("write `orders-0/{text}`")))
+            Err(item.bad(format!("`{text}` files belong to a specific partition")).help(format!("add the partition, as in `orders-0/{text}`")))
         }
     }
 }
@@ -135,7 +136,7 @@ fn kind(item: &KeyItem<'_>, name: &str) -> Read<FileKind> {
     let kind = FILES.iter().find(|(other, _)| *other == name).map(|(_, kind)| *kind);
     kind.ok_or_else(|| {
         let names = || FILES.iter().map(|(name, _)| *name);
-        let wrong = item.bad(format!("there is no file `{name}` on a server's disk"));
+        let wrong = item.bad(format!("unknown file name `{name}`"));
         match nearest(name, names()) {
             Some(near) => wrong.help(format!("did you mean `{near}`?")),
             None => {
@@ -145,8 +146,8 @@ fn kind(item: &KeyItem<'_>, name: &str) -> Read<FileKind> {
     })
 }
 
-/// The word for a failure of disks in `fault`.
+/// Returns the name of a disk failure, as written in the `fault` key.
 pub(crate) fn disk_fault_word(fault: DiskFault) -> &'static str {
     let place = FAULTS.iter().position(|other| *other == fault);
-    place.and_then(|place| DISK_WORDS.get(place).copied()).expect("each has a word")
+    place.and_then(|place| DISK_WORDS.get(place).copied()).expect("every disk fault has a name")
 }

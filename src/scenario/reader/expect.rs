@@ -1,4 +1,5 @@
-//! Reads the expected results: `[expect]` for the scenario as written, `[[rules]]` for the scenario with other settings.
+//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines a variant with
+//! different settings.
 
 use crate::check::CLAIMS;
 use crate::scenario::changes::settings::Given;
@@ -8,10 +9,10 @@ use crate::scenario::format::tables::{EXPECT, RULE};
 use crate::scenario::parts::model::{Expectation, RuleBlock, Scenario};
 use crate::scenario::reader::counts::counts;
 
-/// The names of checks that an expectation may contain.
+/// The names of the checks that an expectation can list.
 pub const CHECKS: &[&str] = &check_names();
 
-#[expect(clippy::indexing_slicing, reason = "it runs in the compiler, which finds an index out of bounds")]
+#[expect(clippy::indexing_slicing, reason = "this is evaluated at compile time, where an out-of-bounds index is a compile error")]
 const fn check_names() -> [&'static str; CLAIMS.len()] {
     let mut names = [""; CLAIMS.len()];
     let mut index = 0;
@@ -23,8 +24,8 @@ const fn check_names() -> [&'static str; CLAIMS.len()] {
 }
 
 impl Scenario {
-    /// The expectation for a run with these settings: `[expect]` without settings, that of a rule block if they equal its `set` in
-    /// any order, else `None`.
+    /// Returns the expectation for a run with `settings`. Without settings, the result is `[expect]`. Otherwise, it is the
+    /// expectation of the variant that has the same settings in any order, or `None` if no variant matches.
     #[must_use]
     pub fn judged_by(&self, settings: &[(String, String)]) -> Option<&Expectation> {
         if settings.is_empty() {
@@ -33,7 +34,7 @@ impl Scenario {
         self.rule_of(settings).map(|rule| &rule.expect)
     }
 
-    /// The rule block whose `set` equals the settings of this scenario.
+    /// Returns the variant whose `set` equals the scenario's current settings.
     #[must_use]
     pub fn rule(&self) -> Option<&RuleBlock> {
         self.rule_of(&self.settings)
@@ -59,29 +60,29 @@ pub(in crate::scenario) fn expectation(item: Option<&KeyItem<'_>>) -> Read<Expec
     Ok(expectation)
 }
 
-/// A rule block, and its settings with their places in the file.
+/// A variant, and its settings with their source locations.
 pub(in crate::scenario) struct RuleTable<'a> {
     pub block: RuleBlock,
     pub set: Vec<Given<'a>>,
 }
 
-/// Reads `[[rules]]`. The caller checks that the settings can be applied.
+/// Parses `[[rules]]`. The caller checks that each variant's settings can be applied.
 pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable<'a>>> {
     let mut rules: Vec<RuleTable<'a>> = Vec::new();
     for table in root.tables("rules", &RULE)? {
         let name = table.need("name");
         if rules.iter().any(|rule| rule.block.name == name.written()) {
-            return Err(name.bad(format!("there are two rules named \"{}\"", name.written())));
+            return Err(name.bad(format!("duplicate variant name \"{}\"", name.written())));
         }
         let item = table.need("set");
         let set: Vec<Given<'a>> = item.entries()?.into_iter().map(Given::from_entry).collect::<Read<_>>()?;
         if set.is_empty() {
-            return Err(item.bad("`set` must not be empty").help("[expect] is for the scenario as written"));
+            return Err(item.bad("`set` must not be empty").help("use [expect] for the unmodified scenario"));
         }
         let pairs: Vec<_> = set.iter().map(Given::pair).collect();
-        // The expectation of a run is found by its settings, so no two rules may have the same.
+        // A run's expectation is looked up by its settings, so two variants must not have the same settings.
         if let Some(other) = rules.iter().find(|rule| sorted(&rule.block.set) == sorted(&pairs)) {
-            return Err(item.bad(format!("the rule \"{}\" has the same settings", other.block.name)));
+            return Err(item.bad(format!("the variant \"{}\" already has the same settings", other.block.name)));
         }
         let block = RuleBlock { name: name.written().to_owned(), set: pairs, expect: names(&table)? };
         table.close();
@@ -102,7 +103,7 @@ fn names(table: &ReadTable<'_>) -> Read<Expectation> {
     }
     for item in &holds {
         if violated.iter().chain(&may_violate).any(|other| other.written() == item.written()) {
-            return Err(item.bad(format!("\"{}\" cannot both hold and be violated", item.written())));
+            return Err(item.bad(format!("\"{}\" cannot be in both `holds` and `violated` or `may-violate`", item.written())));
         }
     }
     let texts = |items: Vec<KeyItem<'_>>| items.iter().map(|item| item.written().to_owned()).collect();

@@ -1,9 +1,10 @@
-//! Reads `[[faults]]`: when a fault strikes, what it does, and how it ends.
+//! Parses `[[faults]]`, which describes when each fault fires, what it does and how it ends.
 //!
-//! The text of a fault (`1.284s crash leader(orders-0), restart after 1200ms`) is part of the trace, so each word of it counts in
-//! the trace hash.
+//! A fault's description, such as `1.284s crash leader(orders-0), restart after 1200ms`, is stored in the trace. Changing any word
+//! of it changes the trace hash.
 //!
-//! Invariant: a pause, cut, loss, delay, duplication, drift, disk fault or harm to answers ends within the run, or the file says that it never ends.
+//! Invariant: a pause, cut, loss, delay, duplication, clock drift, disk fault or response fault either ends within the run or is
+//! explicitly declared never to end.
 
 use crate::event::CrashKind;
 use crate::scenario::error::{LineCounter, Read, ScenarioError};
@@ -18,7 +19,7 @@ use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
 use crate::scenario::reader::trigger::trigger;
 use crate::time::{Duration, Instant};
 
-/// The actions, each with the key that ends it.
+/// The fault actions, each paired with the way in which it ends.
 const ACTIONS: [(&str, Ending); 19] = [
     ("crash", Ending::Restart),
     ("power-off", Ending::Restart),
@@ -43,13 +44,13 @@ const ACTIONS: [(&str, Ending); 19] = [
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ending {
-    /// The action has no duration.
+    /// The action is instantaneous.
     None,
-    /// `restart-after`, which is optional.
+    /// The action ends with the optional key `restart-after`.
     Restart,
-    /// `resume-after` or `heal = "never"`.
+    /// The action requires `resume-after` or `heal = "never"`.
     Resume,
-    /// `heal-after` or `heal = "never"`.
+    /// The action requires `heal-after` or `heal = "never"`.
     Heal,
 }
 
@@ -63,7 +64,7 @@ impl Ending {
         }
     }
 
-    /// The word in the text of the fault.
+    /// Returns the verb that the fault's description uses for this ending.
     fn verb(self) -> &'static str {
         match self {
             Self::None | Self::Restart => "restart",
@@ -87,12 +88,12 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     let (action_item, ending) = action(table)?;
     let one_way = table.get("one-way");
     if let Some(item) = one_way.as_ref().filter(|_| action_item.key != "cut") {
-        return Err(item.bad(format!("`one-way` belongs to a cut, not to `{}`", action_item.key)));
+        return Err(item.bad(format!("`one-way` applies only to `cut`, not to `{}`", action_item.key)));
     }
     let is_one_way = one_way.map_or(Ok(false), |item| item.truth())?;
     let flap = table.get("flap-every");
     if let Some(item) = flap.as_ref().filter(|_| action_item.key != "cut") {
-        return Err(item.bad(format!("`flap-every` belongs to a cut, not to `{}`", action_item.key)));
+        return Err(item.bad(format!("`flap-every` applies only to `cut`, not to `{}`", action_item.key)));
     }
     let between = pause_between(table, &action_item)?;
     let (action, what) = match action_item.key {
@@ -101,10 +102,10 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
     };
     let from = match when {
         When::At(at) => at,
-        // The time of the event is not known. The fault must end within the run at least if the event comes at once.
+        // The time of the event is unknown, so check that the fault would end within the run if the event occurred at the start.
         When::After(_, wait) => Instant::ZERO.plus(wait),
     };
-    // It ends after that many calls.
+    // A fault with `times` ends automatically after that many calls.
     let ends_itself = match &action {
         FaultAction::Disk { times, .. } => times.is_some(),
         FaultAction::Answer(answer) => answer.times.is_some(),
@@ -119,10 +120,10 @@ fn read_fault(table: &ReadTable<'_>, scope: &NamesInScope, line: u32) -> Read<Fa
 fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<(When, String)> {
     let wait = table.get("delay-after");
     match (table.get("at"), table.get("after")) {
-        (Some(_), Some(item)) => Err(item.bad("`at` and `after` exclude each other")),
-        (None, None) => Err(table.bad("a fault needs `at` or `after`").help("at = \"1.2s\", or after = \"p1 ack 2\"")),
+        (Some(_), Some(item)) => Err(item.bad("`at` and `after` are mutually exclusive")),
+        (None, None) => Err(table.bad("a fault requires `at` or `after`").help("add a key such as at = \"1.2s\" or after = \"p1 ack 2\"")),
         (Some(item), None) => match wait {
-            Some(wait) => Err(wait.bad("`delay-after` needs `after`")),
+            Some(wait) => Err(wait.bad("`delay-after` requires `after`")),
             None => Ok((When::At(scope.moment(&item)?), item.written().to_owned())),
         },
         (None, Some(item)) => {
@@ -136,7 +137,7 @@ fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<(When, String)> {
 fn pause_between(table: &ReadTable<'_>, action: &KeyItem<'_>) -> Read<Duration> {
     match table.get("pause-between") {
         Some(item) if action.key != "rolling-restart" => {
-            Err(item.bad(format!("`pause-between` belongs to a rolling restart, not to `{}`", action.key)))
+            Err(item.bad(format!("`pause-between` applies only to `rolling-restart`, not to `{}`", action.key)))
         }
         Some(item) => item.time(),
         None => Ok(Duration::ZERO),
@@ -148,7 +149,7 @@ fn action<'a>(table: &ReadTable<'a>) -> Read<(KeyItem<'a>, Ending)> {
     for (key, ending) in ACTIONS {
         let Some(item) = table.get(key) else { continue };
         if let Some((first, _)) = &found {
-            return Err(item.bad(format!("a fault has one action, and this one has `{}`", first.key)));
+            return Err(item.bad(format!("a fault can have only one action, but this fault already has `{}`", first.key)));
         }
         found = Some((item, ending));
     }
@@ -181,10 +182,10 @@ fn read_action(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> R
     })
 }
 
-/// The brokers are restarted first, so that the controllers serve during that time.
+/// Parses a rolling restart. The brokers restart first, so that the controllers remain available in the meantime.
 fn rolling_restart(item: &KeyItem<'_>, between: Duration, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     if !item.truth()? {
-        return Err(item.bad("`rolling-restart = false` does nothing"));
+        return Err(item.bad("`rolling-restart = false` has no effect"));
     }
     let targets = scope.servers().map(Target::Process).collect();
     let text = if between == Duration::ZERO { String::new() } else { format!(", pause {between} between two") };
@@ -214,7 +215,7 @@ fn clock_drift(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, S
     Ok((FaultAction::ClockDrift { target, ppm }, format!("drift the clocks of {} by {} ppm", process.written(), rate.written())))
 }
 
-/// The duration of a fault (`None`: it never ends), and the text for it.
+/// Returns the duration of a fault, or `None` if it never ends, and the corresponding part of its description.
 fn end(
     table: &ReadTable<'_>,
     action: &KeyItem<'_>,
@@ -223,9 +224,9 @@ fn end(
     from: Instant,
     scope: &NamesInScope,
 ) -> Read<(Option<Duration>, String)> {
-    // Before a missing end is reported: the key of another action explains more.
+    // Check for the ending key of a different action first, because that error is more helpful than a missing ending.
     for other in [Ending::Restart, Ending::Resume, Ending::Heal] {
-        let key = other.key().expect("these three have keys");
+        let key = other.key().expect("each of these endings has a key");
         if let Some(item) = table.get(key).filter(|_| other != ending) {
             return Err(misplaced(&item, action, ending));
         }
@@ -237,29 +238,29 @@ fn end(
     let after = ending.key().and_then(|key| table.get(key));
     match (after, never) {
         (Some(_), Some(item)) => {
-            Err(item.bad(format!("`heal = \"never\"` and `{}` exclude each other", ending.key().unwrap_or_default())))
+            Err(item.bad(format!("`heal = \"never\"` and `{}` are mutually exclusive", ending.key().unwrap_or_default())))
         }
         (Some(item), None) => {
             let lasts = scope.lasting(&item, from)?;
             Ok((Some(lasts), format!(", {} after {}", ending.verb(), item.written())))
         }
         (None, Some(_)) => Ok((None, format!(", never {}", if ending == Ending::Resume { "resumed" } else { "healed" }))),
-        // Convergence does not wait for processes that are down. Any other fault must say that it never ends, since that is more
-        // often a mistake.
+        // Convergence ignores processes that are down, so they need no restart. Any other permanent fault must be declared
+        // explicitly, because a missing end is usually an oversight.
         (None, None) if ends_itself || matches!(ending, Ending::None | Ending::Restart) => Ok((None, String::new())),
         (None, None) => {
             let key = ending.key().unwrap_or_default();
-            let wrong = table.bad(format!("this `{}` never ends", action.key));
-            Err(wrong.help(format!("write `{key} = \"400ms\"` or `heal = \"never\"`")))
+            let wrong = table.bad(format!("this `{}` fault never ends", action.key));
+            Err(wrong.help(format!("add `{key} = \"400ms\"` or `heal = \"never\"`")))
         }
     }
 }
 
 fn misplaced(item: &KeyItem<'_>, action: &KeyItem<'_>, ending: Ending) -> ScenarioError {
-    let wrong = item.bad(format!("`{}` does not go with `{}`", item.key, action.key));
+    let wrong = item.bad(format!("`{}` cannot be used with `{}`", item.key, action.key));
     match ending.key() {
-        Some(key) => wrong.help(format!("`{}` ends by `{key}`", action.key)),
-        None if action.key == "rolling-restart" => wrong.help("it ends when every server is back"),
+        Some(key) => wrong.help(format!("to end a `{}` fault, use `{key}`", action.key)),
+        None if action.key == "rolling-restart" => wrong.help("a rolling restart ends when every server has restarted"),
         None => wrong.help(format!("`{}` has no duration", action.key)),
     }
 }

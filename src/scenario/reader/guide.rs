@@ -1,6 +1,7 @@
-//! Reads `[[guide]]`: the moments of a guided story, each with a text and perhaps a question.
+//! Parses `[[guide]]`, which lists the stops of a lesson's guide. Each stop has a text and an optional question.
 //!
-//! Invariant: a guide does not change a run. The text of a scenario in its trace is without it, see [`crate::scenario::format::canonical`].
+//! Invariant: a guide never affects a run. The scenario text in a trace omits the guide (see
+//! [`crate::scenario::format::canonical`]).
 
 use crate::scenario::changes::settings::Given;
 use crate::scenario::error::Read;
@@ -15,22 +16,22 @@ use crate::time::Duration;
 
 pub(in crate::scenario) const GUIDE: TableSpec = TableSpec {
     title: "[[guide]]",
-    doc: "A moment of the guided story: a text, and perhaps a question about what comes next.",
+    doc: "A stop in the lesson's guide, with a text and an optional question about what happens next.",
     keys: &[
-        may("at", Shape::Time, "The time of the moment."),
+        may("at", Shape::Time, "The time at which the guide stops."),
         may("after", Shape::Text, trigger::FORMS),
-        must("text", Shape::Text, "What the reader is told."),
+        must("text", Shape::Text, "The text to show at this stop."),
         may("ask", Shape::Text, measure::FORMS),
-        may("by", Shape::Time, "The time for which it is asked. Default: the end of the run."),
-        may("question", Shape::Text, "Another wording of the question."),
-        may("try", Shape::Settings, "Settings under which the answer is another one, as for --set."),
+        may("by", Shape::Time, "The time that the question asks about. Default: the end of the run."),
+        may("question", Shape::Text, "Custom wording for the question."),
+        may("try", Shape::Settings, "Settings, in the syntax of --set, that lead to a different answer."),
     ],
 };
 
-/// The moments, and a warning for each that is left out.
+/// Returns the guide's stops, and a warning for each stop that was skipped.
 ///
-/// With `is_changed` the scenario has other settings than its text. A moment that does not fit them is left out, for example one about
-/// a partition that the topic does not have then: the run is still worth watching.
+/// `is_changed` indicates that settings override the scenario's text. In that case, a stop that no longer applies is skipped,
+/// because the run is still worth watching. For example, a stop may refer to a partition that no longer exists.
 pub(in crate::scenario) fn guide(
     root: &ReadTable<'_>,
     scope: &NamesInScope,
@@ -41,7 +42,7 @@ pub(in crate::scenario) fn guide(
         match moment(&table, scope) {
             Ok(moment) => moments.push(moment),
             Err(mistake) if is_changed => {
-                notes.push(format!("line {}: a moment of the guide is left out, since {}", mistake.line, mistake.message));
+                notes.push(format!("line {}: skipped a guide stop: {}", mistake.line, mistake.message));
             }
             Err(mistake) => return Err(mistake),
         }
@@ -59,8 +60,8 @@ fn moment(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<MomentSpec> {
 
 fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<When> {
     match (table.get("at"), table.get("after")) {
-        (Some(_), Some(item)) => Err(item.bad("`at` and `after` exclude each other")),
-        (None, None) => Err(table.bad("a moment needs `at` or `after`").help("at = \"1.2s\", or after = \"p1 ack 2\"")),
+        (Some(_), Some(item)) => Err(item.bad("`at` and `after` are mutually exclusive")),
+        (None, None) => Err(table.bad("a guide stop requires `at` or `after`").help("add a key such as at = \"1.2s\" or after = \"p1 ack 2\"")),
         (Some(item), None) => Ok(When::At(scope.moment(&item)?)),
         (None, Some(item)) => Ok(When::After(trigger(&item, scope)?, Duration::ZERO)),
     }
@@ -70,7 +71,7 @@ fn question(table: &ReadTable<'_>, scope: &NamesInScope, when: &When) -> Read<Op
     let (by, text, settings) = (table.get("by"), table.get("question"), table.get("try"));
     let Some(ask) = table.get("ask") else {
         return match by.or(text).or(settings) {
-            Some(item) => Err(item.bad(format!("`{}` needs `ask`", item.key)).help("ask = \"leader of orders-0\"")),
+            Some(item) => Err(item.bad(format!("`{}` requires `ask`", item.key)).help("add a key such as ask = \"leader of orders-0\"")),
             None => Ok(None),
         };
     };
@@ -79,7 +80,7 @@ fn question(table: &ReadTable<'_>, scope: &NamesInScope, when: &When) -> Read<Op
     if let (Some(item), Some(until), When::At(at)) = (&by, until, when)
         && until <= *at
     {
-        return Err(item.bad("`by` must be later than the moment"));
+        return Err(item.bad("`by` must be later than `at`"));
     }
     Ok(Some(QuestionSpec {
         measure,
@@ -89,7 +90,7 @@ fn question(table: &ReadTable<'_>, scope: &NamesInScope, when: &When) -> Read<Op
     }))
 }
 
-/// The settings of every `try`, with their places. The caller checks that they can be applied.
+/// Returns the settings of every `try` key with their source locations. The caller checks that the settings can be applied.
 pub(in crate::scenario) fn settings_to_try<'a>(root: &ReadTable<'a>) -> Read<Vec<Vec<Given<'a>>>> {
     let tables = root.tables("guide", &GUIDE)?;
     tables.iter().filter_map(|table| table.get("try")).map(|item| given(&item)).collect()
@@ -103,8 +104,8 @@ fn given<'a>(item: &KeyItem<'a>) -> Read<Vec<Given<'a>>> {
     entries.into_iter().map(Given::from_entry).collect()
 }
 
-/// A text in one paragraph.
+/// Returns the text as a single paragraph, with its whitespace collapsed.
 fn plain_text(item: &KeyItem<'_>) -> Read<String> {
     let text = item.text()?.split_whitespace().collect::<Vec<_>>().join(" ");
-    if text.is_empty() { Err(item.bad(format!("`{}` is empty", item.key))) } else { Ok(text) }
+    if text.is_empty() { Err(item.bad(format!("`{}` must not be empty", item.key))) } else { Ok(text) }
 }

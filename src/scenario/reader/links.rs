@@ -1,5 +1,5 @@
-//! Reads the faults of links: `cut`, `loss`, `delay` and `duplicate` of `[[faults]]`. The texts are part of the trace, so they
-//! count in the trace hash.
+//! Parses the network actions of `[[faults]]`: `cut`, `loss`, `delay` and `duplicate`. Their descriptions are stored in the trace
+//! and therefore affect the trace hash.
 
 use crate::scenario::error::Read;
 use crate::scenario::format::document::{KeyItem, ReadTable};
@@ -31,7 +31,7 @@ fn sides(whole: &KeyItem<'_>, from: &KeyItem<'_>, to: &KeyItem<'_>, scope: &Name
     }
 }
 
-/// `flap`: how long each cut lasts of one that comes and goes.
+/// Parses `cut`. For an intermittent cut, `flap` is the duration of each outage.
 pub(in crate::scenario) fn cut(
     item: &KeyItem<'_>,
     one_way: bool,
@@ -51,7 +51,7 @@ pub(in crate::scenario) fn cut(
     Ok((FaultAction::Flap { from, to, one_way, every }, format!("{text}, on and off every {}", flap.written())))
 }
 
-/// Reads `loss` or `duplicate`.
+/// Parses `loss` or `duplicate`.
 pub(in crate::scenario) fn share(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let table = item.table(&SHARE)?;
     let Sides { from, to, from_text, to_text } = sides(item, &table.need("from"), &table.need("to"), scope)?;
@@ -62,7 +62,7 @@ pub(in crate::scenario) fn share(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
     if ppm == 0 {
         return Err(percent.bad(format!("`percent` of `{}` must be greater than zero", item.key)));
     }
-    // A request arrives twice if its client sends it again on another connection. A server sends a response once.
+    // A request can arrive twice if the client resends it on another connection, but a server sends each response only once.
     if item.key == "duplicate" && only.is_some_and(|only| only.is_response) {
         return Err(item.bad("only requests can be duplicated"));
     }
@@ -98,17 +98,17 @@ pub(in crate::scenario) fn delay(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
     Ok((FaultAction::Delay { from, to, by, only }, text))
 }
 
-/// The kind of message that the fault is limited to, and the text for it.
+/// Returns the kind of message to which the fault is restricted, and the corresponding part of the fault's description.
 fn only(table: &ReadTable<'_>) -> Read<(Option<MessageSpec>, String)> {
     let responses = table.get("responses");
     let Some(item) = table.get("api") else {
         return match responses {
-            Some(item) => Err(item.bad("`responses` needs `api`").help("api = \"alter-partition\", responses = true")),
+            Some(item) => Err(item.bad("`responses` requires `api`").help("for example, use api = \"alter-partition\", responses = true")),
             None => Ok((None, String::new())),
         };
     };
     let is_response = responses.map_or(Ok(false), |item| item.truth())?;
-    let api = api_of(item.written()).expect("the shape allows only these words");
+    let api = api_of(item.written()).expect("the word was validated against its shape");
     let suffix = if is_response { "-response" } else { "" };
     Ok((Some(MessageSpec { api, is_response }), format!(" {}{suffix}", item.written())))
 }

@@ -1,4 +1,4 @@
-//! Reads what a question of a guide asks for: `ask = "leader of orders-0"` and so on.
+//! Parses the subject of a guide's question, such as `ask = "leader of orders-0"`.
 
 use crate::check::{CLAIMS, claim};
 use crate::config::nearest;
@@ -10,8 +10,9 @@ use crate::scenario::parts::guide_model::{Measure, Readers};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::scenario::reader::trigger::{broker, consumer, process};
 
-/// All forms, for the schema and for messages.
-pub(in crate::scenario) const FORMS: &str = "\"leader of orders-0\", \"isr of orders-0\", \"log start of orders-0\", \"log end of orders-0 on b2\", \
+/// An example of each supported form, for the schema and for error messages.
+pub(in crate::scenario) const FORMS: &str = "The question must have one of these forms: \
+    \"leader of orders-0\", \"isr of orders-0\", \"log start of orders-0\", \"log end of orders-0 on b2\", \
     \"high watermark of orders-0 on b2\", \"record 3 in orders-0\", \"key E in orders-0\", \"offset of key E in orders-0\", \
     \"lost records of orders-0\", \"records acknowledged to p1\", \"records read by c1\", \"records processed by g1\", \"times g1 processes record 3 of orders-0\", \
     \"owner of orders-0 in g1\", \"committed offset of g1 in orders-0\", \"next offset of c1 in orders-0\", \"generation of g1\", \
@@ -27,7 +28,7 @@ pub(in crate::scenario) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> 
         ["log", "end", "of", at, ref on @ ..] => Measure::LogEnd(partition(at)?, replica(item, scope, on)?),
         ["high", "watermark", "of", at, ref on @ ..] => Measure::HighWatermark(partition(at)?, replica(item, scope, on)?),
         ["record", number, "in", at] => Measure::Record(partition(at)?, offset(item, number)?),
-        // A key may have spaces.
+        // A key may contain spaces.
         ["key", ref key @ .., "in", at] if !key.is_empty() => Measure::Key(partition(at)?, key.join(" ")),
         ["offset", "of", "key", ref key @ .., "in", at] if !key.is_empty() => Measure::KeyOffset(partition(at)?, key.join(" ")),
         ["lost", "records", "of", at] => Measure::Lost(partition(at)?),
@@ -54,7 +55,7 @@ pub(in crate::scenario) fn measure(item: &KeyItem<'_>, scope: &NamesInScope) -> 
         ["topic", name] => Measure::Topic(scope.topic_in(item, name)?),
         ["active", "controller"] => Measure::Controller,
         ["violation", "of", check] => violation(item, check)?,
-        _ => return Err(item.bad(format!("`{}` cannot be asked for", item.written())).help(format!("write {FORMS}"))),
+        _ => return Err(item.bad(format!("unsupported question `{}`", item.written())).help(FORMS)),
     })
 }
 
@@ -62,10 +63,10 @@ fn violation(item: &KeyItem<'_>, check: &str) -> Read<Measure> {
     match claim(check) {
         Some(claim) => Ok(Measure::Violation(claim.name)),
         None => {
-            let wrong = item.bad(format!("there is no check `{check}`"));
+            let wrong = item.bad(format!("unknown check `{check}`"));
             Err(match nearest(check, CLAIMS.iter().map(|claim| claim.name)) {
                 Some(name) => wrong.help(format!("did you mean `{name}`?")),
-                None => wrong.help("`tribunal run` lists the checks"),
+                None => wrong.help("run `tribunal run SCENARIO --checks` to list the checks"),
             })
         }
     }
@@ -75,17 +76,17 @@ fn partition(item: &KeyItem<'_>, scope: &NamesInScope, text: &str) -> Read<Named
     scope.partition_in(item, text).map(|(topic, partition)| NamedPartition { topic, partition })
 }
 
-/// `on b2`, or nothing.
+/// Parses an optional replica, such as `on b2`.
 fn replica(item: &KeyItem<'_>, scope: &NamesInScope, words: &[&str]) -> Read<Option<BrokerId>> {
     match words {
         [] => Ok(None),
         ["on", name] => broker(item, scope, name).map(Some),
-        _ => Err(item.bad(format!("`{}` is not a replica", words.join(" "))).help("write `on b2`, or nothing for the leader")),
+        _ => Err(item.bad(format!("`{}` is not a replica", words.join(" "))).help("use a suffix such as `on b2`, or omit it to select the leader")),
     }
 }
 
 fn offset(item: &KeyItem<'_>, text: &str) -> Read<Offset> {
-    text.parse().map(Offset).map_err(|_| item.bad(format!("`{text}` is not an offset: the first is 0")))
+    text.parse().map(Offset).map_err(|_| item.bad(format!("`{text}` is not an offset: expected a non-negative integer")))
 }
 
 fn readers(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<Readers> {

@@ -1,4 +1,5 @@
-//! The words for messages in pinned choices and faults: that of an API for its request, with `-response` for its response.
+//! The names of messages in pinned choices and faults. A request uses the name of its API, and a response adds the suffix
+//! `-response`.
 
 use crate::event::ApiKey;
 

@@ -1,4 +1,4 @@
-//! Reads a scenario from its text: one file for each table of the format. [`read`] goes through them in order.
+//! The scenario parser, with one module for each table of the format. [`read`] parses the tables in order.
 
 pub(super) mod admin;
 pub(super) mod amount;

@@ -1,7 +1,7 @@
-//! Reads two scenarios whose clusters are served together, with a line between them.
+//! Parses the scenarios of two clusters that are served together and connected by a link.
 //!
-//! Each may name the other in its faults and distances. A file without a `[line]` gets one behind its last line, so that its mistakes keep
-//! their places.
+//! Each scenario can refer to the other cluster in its faults and distances. If a file has no `[line]` table, the table is appended
+//! at the end, so that error locations in the file do not shift.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use crate::scenario::reader::read::check_size;
 use crate::scenario::reader::regions::place_name;
 use crate::time::Duration;
 
-/// The text of a scenario, and its name in mistakes.
+/// The text of a scenario, and the name that identifies it in error messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ScenarioFile {
     pub name: String,
@@ -27,7 +27,7 @@ pub struct ScenarioFile {
 }
 
 impl Scenario {
-    /// Reads the scenarios of two clusters with a line between them. Errors: the first mistake; both have one name.
+    /// Parses the scenarios of two linked clusters. Returns an error if either scenario is invalid or if both have the same name.
     pub fn read_pair([first, second]: &[ScenarioFile; 2]) -> Result<[Self; 2], ScenarioError> {
         let first_name = cluster_name(first, None)?;
         let second_name = cluster_name(second, Some((&first_name, &first.name)))?;
@@ -39,8 +39,8 @@ impl Scenario {
         Ok(pair)
     }
 
-    /// The faults of the line to the other cluster, which has to have them as well: each with its keys, one on each line, without the
-    /// time.
+    /// Returns the faults on the link between the clusters, which must also be injected into the other cluster. Each fault is
+    /// formatted with one key per line and without its timing keys.
     #[must_use]
     pub fn line_faults(&self) -> BTreeMap<FaultIndex, String> {
         let Some(line) = &self.geography.line else { return BTreeMap::new() };
@@ -55,7 +55,7 @@ impl Scenario {
     }
 }
 
-/// Whether the two sides of a fault are the two clusters.
+/// Returns whether the two sides of a fault are the two clusters.
 fn is_between(fault: &Table, line: &Line) -> bool {
     let is_cluster = |side: &Value| {
         let side = side.as_array().filter(|names| names.len() == 1).and_then(|names| names.first()).unwrap_or(side);
@@ -68,7 +68,7 @@ fn is_between(fault: &Table, line: &Line) -> bool {
     cuts || links.any(|link| ["from", "to"].into_iter().all(|side| link.get(side).is_some_and(is_cluster)))
 }
 
-/// Looks at the keys of a file without reading their tables.
+/// Calls `look` with the root table of a file, without parsing the nested tables.
 fn with_root<T>(file: &ScenarioFile, look: impl FnOnce(&ReadTable<'_>) -> Read<T>) -> Read<T> {
     check_size(&file.text, &file.name)?;
     let text = normalized(&file.text);
@@ -77,15 +77,16 @@ fn with_root<T>(file: &ScenarioFile, look: impl FnOnce(&ReadTable<'_>) -> Read<T
     look(&ReadTable::open(source, document.get_ref(), document.span(), &SCENARIO)?)
 }
 
-/// `taken`: the name of the other cluster, and its file.
+/// Returns the name of a file's cluster. `taken` contains the other cluster's name and file name.
 fn cluster_name(file: &ScenarioFile, taken: Option<(&str, &str)>) -> Read<String> {
     with_root(file, |root| {
         let item = root.need("name");
         let name = place_name(&item, "cluster")?;
         match taken.filter(|(other, _)| *other == name) {
             Some((_, other)) => {
-                let wrong = item.bad(format!("the cluster of {other} is named `{name}` as well"));
-                Err(wrong.help("commands and faults need a name for each, such as name = \"west\" and name = \"east\""))
+                let wrong = item.bad(format!("the cluster in {other} is also named `{name}`"));
+                Err(wrong.help("give the clusters different names, such as name = \"west\" and name = \"east\", so that commands and faults \
+                 can refer to them"))
             }
             None => Ok(name),
         }
@@ -97,7 +98,7 @@ fn beside(file: &ScenarioFile, other: &str) -> Read<Scenario> {
         let Some(item) = root.get("line") else { return Ok(false) };
         let table = item.table(&LINE)?;
         let expect = |item: KeyItem<'_>, name: &str, what: &str| {
-            let wrong = || item.bad(format!("{what} is `{name}`")).help(format!("write {} = \"{name}\"", item.key));
+            let wrong = || item.bad(format!("{what} is named `{name}`")).help(format!("use {} = \"{name}\"", item.key));
             if item.written() == name { Ok(()) } else { Err(wrong()) }
         };
         expect(table.need("to"), other, "the other cluster")?;

@@ -1,7 +1,8 @@
-//! Pinned choices as text: `loss b2->b3 fetch-response #17 = drop`.
+//! Parses and formats pinned choices, such as `loss b2->b3 fetch-response #17 = drop`.
 //!
-//! The form is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = ANSWER`. N counts from 0; default: 0. SUBJECT is a message for the kinds
-//! that are about messages, otherwise a number. ANSWER is a word, a time or a number, depending on the kind.
+//! The syntax is `KIND PROCESS[->PROCESS] [SUBJECT] [#N] = OUTCOME`. N is the zero-based occurrence and defaults to 0. SUBJECT is a
+//! message name for choices that concern messages, and otherwise a number. OUTCOME is a word, a time or a number, depending on
+//! KIND.
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::nearest;
@@ -13,11 +14,11 @@ use crate::scenario::parts::model::Scenario;
 use crate::scenario::reader::messages::{MESSAGE_WORDS, MESSAGES, api_of};
 use crate::scenario::reader::scope::NamesInScope;
 
-/// The name of the world, which makes some choices itself.
+/// The process name of the simulator itself, which also makes some random choices.
 const WORLD: &str = "world";
 
 impl Scenario {
-    /// Reads a pinned choice in the form of `--choose`.
+    /// Parses a pinned choice in the syntax of `--choose`.
     pub fn pin(&self, text: &str) -> Result<Pin, ScenarioError> {
         let whole = 0..text.len();
         parse(&NamesInScope::of(self), text).map_err(|(message, help)| {
@@ -26,14 +27,14 @@ impl Scenario {
         })
     }
 
-    /// Writes a pinned choice in the form that [`Scenario::pin`] reads.
+    /// Formats a pinned choice in the syntax that [`Scenario::pin`] parses.
     #[must_use]
     pub fn pin_text(&self, pin: &Pin) -> String {
         let scope = NamesInScope::of(self);
         let name = |number: u32| process(number).map_or_else(|| format!("{number}"), |process| scope.named(process));
         let mut text = format!("{} {}", pin.kind.name(), name(pin.subject.who));
         if is_about_messages(pin.kind) {
-            // The inverse of `Subject::message`: twice the number of the API, and one more for a response.
+            // Invert `Subject::message`, which encodes a message as twice the API key, plus one for a response.
             let (message, suffix) = (pin.subject.what / 2, if pin.subject.what % 2 == 1 { "-response" } else { "" });
             let word = MESSAGES.iter().find(|(_, api)| u64::from(*api as u8) == message).map(|(word, _)| *word);
             let about = word.map_or_else(|| format!("{}", pin.subject.what), |word| format!("{word}{suffix}"));
@@ -68,40 +69,40 @@ fn pin(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Pin> {
     parse(scope, item.text()?).map_err(|(message, help)| item.bad(message).help(help))
 }
 
-/// A message and its help.
+/// An error message and a suggested fix.
 type PinError = (String, String);
 
 fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
-    let form = || "write KIND PROCESS->PROCESS MESSAGE #N = ANSWER, such as `loss b2->b3 fetch-response #17 = drop`".to_owned();
+    let form = || "expected KIND PROCESS->PROCESS MESSAGE #N = OUTCOME, such as `loss b2->b3 fetch-response #17 = drop`".to_owned();
     let Some((left, answer)) = text.split_once('=') else {
-        return Err((format!("`{text}` has no answer"), form()));
+        return Err((format!("`{text}` does not specify an outcome"), form()));
     };
     let mut words = left.split_whitespace();
     let Some(word) = words.next() else { return Err(("the kind of choice is missing".to_owned(), form())) };
     let kind = kind(word)?;
-    let Some(who) = words.next() else { return Err((format!("`{word}` needs a process"), form())) };
+    let Some(who) = words.next() else { return Err((format!("`{word}` requires a process"), form())) };
     let (who, whom) = match who.split_once("->") {
         Some((who, whom)) => (number(scope, who)?, Some(number(scope, whom)?)),
         None => (number(scope, who)?, None),
     };
     if is_about_messages(kind) && whom.is_none() {
-        return Err((format!("`{word}` needs a sender and a receiver"), form()));
+        return Err((format!("`{word}` requires a sender and a receiver"), form()));
     }
     let (mut what, mut nth) = (None, None);
     for word in words {
         let slot = if let Some(count) = word.strip_prefix('#') {
-            let count = count.parse::<u32>().map_err(|_| (format!("`{word}` is not a number: `#0` is the first"), form()))?;
+            let count = count.parse::<u32>().map_err(|_| (format!("`{word}` is not a valid occurrence: occurrences are numbered from `#0`"), form()))?;
             nth.replace(count).map(u64::from)
         } else {
             what.replace(about(kind, word)?)
         };
-        // `replace` has returned an earlier value, so this is the second word of its kind.
+        // `replace` returned a previous value, so the occurrence or the subject was given twice.
         if slot.is_some() {
             return Err((format!("unexpected word `{word}`"), form()));
         }
     }
     if is_about_messages(kind) && what.is_none() {
-        return Err((format!("`{word}` needs a message"), form()));
+        return Err((format!("`{word}` requires a message type"), form()));
     }
     let subject = Subject { who, whom: whom.unwrap_or(0), what: what.unwrap_or(0) };
     Ok(Pin { kind, subject, nth: nth.unwrap_or(0), answer: answer_of(kind, answer.trim())? })
@@ -112,9 +113,9 @@ fn kind(word: &str) -> Result<ChoiceKind, PinError> {
     ChoiceKind::ALL.iter().copied().find(|kind| kind.name() == word).ok_or_else(|| {
         let help = match nearest(word, names()) {
             Some(name) => format!("did you mean `{name}`?"),
-            None => format!("kinds are {}", names().collect::<Vec<_>>().join(", ")),
+            None => format!("the valid kinds are {}", names().collect::<Vec<_>>().join(", ")),
         };
-        (format!("there is no kind of choice `{word}`"), help)
+        (format!("unknown kind of choice `{word}`"), help)
     })
 }
 
@@ -123,7 +124,7 @@ fn number(scope: &NamesInScope, name: &str) -> Result<u32, PinError> {
         return Ok(Subject::number(ProcessId::World));
     }
     let process =
-        scope.process_named(name).ok_or_else(|| (format!("there is no process `{name}`"), scope.known_processes(name)))?;
+        scope.process_named(name).ok_or_else(|| (format!("unknown process `{name}`"), scope.known_processes(name)))?;
     Ok(Subject::number(process))
 }
 
@@ -154,7 +155,7 @@ fn about(kind: ChoiceKind, word: &str) -> Result<u64, PinError> {
         return Ok(number);
     }
     if !is_about_messages(kind) {
-        return Err((format!("`{word}` is not a number"), format!("the subject of `{}` is a number", kind.name())));
+        return Err((format!("`{word}` is not a number"), format!("the subject of `{}` must be a number", kind.name())));
     }
     let (request, is_response) = match word.strip_suffix("-response") {
         Some(request) => (request, true),
@@ -163,14 +164,14 @@ fn about(kind: ChoiceKind, word: &str) -> Result<u64, PinError> {
     let message = api_of(request).map(|api| api as u8).ok_or_else(|| {
         let near = nearest(request, MESSAGE_WORDS.iter().copied()).map(|name| format!("did you mean `{name}`?"));
         (
-            format!("there is no message `{word}`"),
-            near.unwrap_or_else(|| format!("messages are {}, each also with `-response`", MESSAGE_WORDS.join(", "))),
+            format!("unknown message type `{word}`"),
+            near.unwrap_or_else(|| format!("the valid message types are {}, each optionally followed by `-response`", MESSAGE_WORDS.join(", "))),
         )
     })?;
     Ok(Subject::message(ProcessId::World, ProcessId::World, message, is_response).what)
 }
 
-/// The words for the answers 0 and 1 of kinds with two answers.
+/// Returns the names of the outcomes 0 and 1, for the kinds of choice that have two outcomes.
 fn words_of(kind: ChoiceKind) -> Option<[&'static str; 2]> {
     match kind {
         ChoiceKind::Loss => Some(["keep", "drop"]),

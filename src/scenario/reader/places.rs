@@ -1,4 +1,4 @@
-//! Regions and clusters as the targets of faults: `west`, `region(west)`, `west/b1`.
+//! Resolves fault targets that name a region or a cluster, such as `west`, `region(west)` and `west/b1`.
 
 use crate::ids::ProcessId;
 use crate::scenario::error::Read;
@@ -9,7 +9,7 @@ use crate::scenario::reader::target::AllowedTargets;
 /// The keys whose values are the sides of a link.
 const SIDES: [&str; 3] = ["cut", "from", "to"];
 
-/// The machines of a region or a cluster that a fault can strike. `None`: the text names something else.
+/// Returns the processes in a region or cluster that a fault can apply to, or `None` if `text` does not name a region or cluster.
 pub(in crate::scenario) fn place(
     scope: &NamesInScope,
     item: &KeyItem<'_>,
@@ -28,12 +28,12 @@ pub(in crate::scenario) fn place(
         _ => {
             let known: Vec<&str> = geography.places().collect();
             let help =
-                if known.is_empty() { "[[regions]] names them".to_owned() } else { format!("there are {}", known.join(", ")) };
-            return Err(item.bad(format!("there is no region `{name}`")).help(help));
+                if known.is_empty() { "define the region in [[regions]]".to_owned() } else { format!("the valid names are {}", known.join(", ")) };
+            return Err(item.bad(format!("unknown region `{name}`")).help(help));
         }
     };
     let is_struck = |machine: &ProcessId| match (wanted, machine) {
-        // The power of a region is that of its clients, too. They have no disks for the other faults of servers.
+        // A regional power failure also affects clients. The other server faults do not apply to clients, which have no disks.
         (AllowedTargets::Server, ProcessId::Client(_)) => item.key == "power-off",
         (AllowedTargets::Closable, ProcessId::Client(_)) => false,
         _ => true,
@@ -41,7 +41,7 @@ pub(in crate::scenario) fn place(
     Ok(Some(machines.into_iter().filter(is_struck).collect()))
 }
 
-/// A target without the name of this cluster before it. Errors: it has the name of the other one.
+/// Removes this cluster's name from the start of a target. Returns an error if the target starts with the other cluster's name.
 pub(in crate::scenario) fn within_cluster<'t>(scope: &NamesInScope, item: &KeyItem<'_>, text: &'t str) -> Read<&'t str> {
     match (&scope.geography.line, text.split_once('/')) {
         (Some(line), Some((cluster, rest))) if cluster == line.from => Ok(rest),
@@ -52,5 +52,5 @@ pub(in crate::scenario) fn within_cluster<'t>(scope: &NamesInScope, item: &KeyIt
 
 fn of_other_cluster(item: &KeyItem<'_>, cluster: &str) -> crate::scenario::ScenarioError {
     let wrong = item.bad(format!("`{}` belongs to the other cluster", item.written()));
-    wrong.help(format!("write this fault into the scenario of `{cluster}`; here only the line to it can be struck"))
+    wrong.help(format!("move this fault to the scenario of `{cluster}`; this scenario can target only the link to that cluster"))
 }

@@ -1,4 +1,4 @@
-//! Reads a whole scenario. Every key must be known, every name must exist, every time must be within the run.
+//! Parses a complete scenario. Every key must be known, every name must exist and every time must fall within the run.
 
 use std::fs;
 use std::io::Read as _;
@@ -34,7 +34,7 @@ use crate::scenario::reader::topics::{auto_created, topics};
 use crate::scenario::reader::vary::vary;
 use crate::time::{Duration, Instant};
 
-/// The largest size of a scenario, which leaves room for long sessions of `tribunal shell`.
+/// The maximum size of a scenario in bytes. The limit leaves room for long `tribunal shell` sessions.
 pub(crate) const BYTES_MAX: u64 = 16 << 20;
 pub(crate) const DURATION_MAX: Duration = Duration::from_secs(30 * 86_400);
 
@@ -51,19 +51,21 @@ const KIND_VALUES: [ScenarioKind; 7] = [
 ];
 
 impl Scenario {
-    /// Reads a scenario from its text. `file_name` is its name in mistakes. Errors: the first mistake.
+    /// Parses a scenario from its text, or returns the first error in it. `file_name` identifies the text in error messages.
     pub fn read(text: &str, file_name: &str) -> Result<Self, ScenarioError> {
         read_with(text, file_name, &[])
     }
 
-    /// Reads a scenario from a file. Errors: the first mistake, or why the file cannot be read.
+    /// Loads a scenario from a file. Returns an error if the file cannot be read or the scenario is invalid.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let file = ScenarioFile::load(path)?;
         Self::read(&file.text, &file.name)
     }
 
-    /// The scenario with settings in the form of `--set KEY=VALUE`: a variant, a server key, `topic.NAME.KEY`, `producer.ID.KEY` or
-    /// `consumer.ID.KEY`. They override the settings that it already has. Errors: the first mistake, which points into `KEY=VALUE`.
+    /// Returns a copy of the scenario with additional settings in the syntax of `--set KEY=VALUE`. A key is a `[variants]` key, a
+    /// server key, `topic.NAME.KEY`, `producer.ID.KEY` or `consumer.ID.KEY`. The new settings override any existing settings.
+    ///
+    /// Returns an error that points into `KEY=VALUE` if a setting is invalid.
     pub fn with_settings(&self, settings: &[(String, String)]) -> Result<Self, ScenarioError> {
         let all: Vec<_> = self.settings.iter().chain(settings).cloned().collect();
         read_with(&self.text, &self.file, &all)
@@ -71,20 +73,21 @@ impl Scenario {
 }
 
 impl ScenarioFile {
-    /// Errors: why the file cannot be read.
+    /// Reads a scenario file without parsing it. Returns an error if the file cannot be read.
     pub fn load(path: &Path) -> Result<Self, ScenarioError> {
         let name = path.display().to_string();
         let wrong = |message: &str| ScenarioError::without_text(&name, message.to_owned());
-        let unreadable = |error: &std::io::Error| wrong(&format!("cannot be read: {error}"));
+        let unreadable = |error: &std::io::Error| wrong(&format!("cannot read the file: {error}"));
         if path.is_dir() {
-            return Err(wrong("is a directory, and a scenario is a TOML file").help("name a file in it"));
+            return Err(wrong("expected a TOML file, but this path is a directory").help("specify a file in the directory"));
         }
         let file = fs::File::open(path).map_err(|error| match error.kind() {
-            std::io::ErrorKind::NotFound => wrong("there is no such file"),
+            std::io::ErrorKind::NotFound => wrong("no such file"),
             _ => unreadable(&error),
         })?;
         let mut bytes = Vec::new();
-        // One byte more than allowed shows that a file is too large. The rest is not read: it may be a device without an end.
+        // Reading one byte past the limit detects an oversized file. The rest is not read, because the path may be an endless
+        // device.
         file.take(BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| unreadable(&error))?;
         if u64::try_from(bytes.len()).unwrap_or(u64::MAX) > BYTES_MAX {
             return Err(wrong(&too_large()));
@@ -96,13 +99,13 @@ impl ScenarioFile {
             Ok(text) => Ok(Self { name, text }),
             Err(error) => {
                 let at = error.utf8_error().valid_up_to();
-                Err(wrong(&format!("is not UTF-8 text: byte {at} is not part of a character")))
+                Err(wrong(&format!("the file is not UTF-8 text: byte {at} is invalid")))
             }
         }
     }
 }
 
-/// The text of a file that begins with the mark of UTF-16, as some editors of Windows save it. `None`: it is another file.
+/// Decodes a file that starts with a UTF-16 byte order mark, as saved by some Windows editors. Returns `None` for any other file.
 #[must_use]
 pub fn utf16(bytes: &[u8]) -> Option<String> {
     let unit: fn([u8; 2]) -> u16 = match bytes.get(..2)? {
@@ -118,17 +121,17 @@ pub fn utf16(bytes: &[u8]) -> Option<String> {
 }
 
 fn too_large() -> String {
-    format!("is larger than {} MiB", BYTES_MAX >> 20)
+    format!("the file is larger than {} MiB", BYTES_MAX >> 20)
 }
 
-/// Errors: the text is too large, or empty.
+/// Returns an error if the text is too large or empty.
 pub(in crate::scenario) fn check_size(text: &str, file: &str) -> Read<()> {
     if u64::try_from(text.len()).unwrap_or(u64::MAX) > BYTES_MAX {
         return Err(ScenarioError::without_text(file, too_large()));
     }
     if text.trim().is_empty() {
-        let empty = ScenarioError::without_text(file, "is empty".to_owned());
-        return Err(empty.help("a scenario has at least a `name`, a `duration` and a [cluster]"));
+        let empty = ScenarioError::without_text(file, "the file is empty".to_owned());
+        return Err(empty.help("a scenario requires at least `name`, `duration` and [cluster]"));
     }
     Ok(())
 }
@@ -138,12 +141,12 @@ pub(in crate::scenario) fn read_with(text: &str, file: &str, settings: &[(String
     read_parts(&normalized(text), file, settings, true)
 }
 
-/// The scenario of a text that was read before, with the settings that a run draws.
+/// Reparses an already validated text with the random settings that a run has chosen.
 pub(in crate::scenario) fn read_drawn(text: &str, file: &str, settings: &[(String, String)]) -> Read<Scenario> {
     read_parts(text, file, settings, false)
 }
 
-/// `tries_all`: also the settings that this run does not have.
+/// Parses a scenario. If `tries_all` is set, the alternative settings that this run does not use are also validated.
 fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: bool) -> Read<Scenario> {
     let source = SourceText::new(file, text);
     let document = parse(source)?;
@@ -166,9 +169,9 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     Ok(scenario)
 }
 
-/// Reads the scenario with each alternative of its own: rule blocks, settings to try, values to draw.
+/// Validates the scenario with each of its alternatives: the variants, the guide's `try` settings and the values in `[[vary]]`.
 fn try_all<'a>(root: &ReadTable<'a>, rules: &[RuleTable<'a>], values: &[Given<'a>]) -> Read<()> {
-    // A rule block applies only in a run with its settings. Its mistakes should not wait for that.
+    // A variant applies only to a run with its settings, but its errors should be reported immediately.
     for rule in rules {
         assemble(root, &Settings::new(&rule.set, root)?, rules)?;
     }
@@ -191,7 +194,8 @@ fn from_command<'a>(key: &str, value: &str, text: &'a str) -> Given<'a> {
     }
 }
 
-/// Whether clients connect from outside. The text of a session with applications also has the clock of their computer, as that of the admin.
+/// Returns whether external clients can connect. A saved session with external clients is recognized by the admin client's clock,
+/// which records the time on their computer.
 fn has_applications(root: &ReadTable<'_>) -> bool {
     let has_own = ["producers", "consumers"].into_iter().any(|list| root.get(list).is_some());
     !has_own
@@ -199,7 +203,7 @@ fn has_applications(root: &ReadTable<'_>) -> bool {
         || root.get("clocks").is_some_and(|item| item.source.text.contains("\n[[clocks]]\nprocess = \"admin\""))
 }
 
-/// Reads the parts in the order in which they refer to each other.
+/// Parses the parts of a scenario in dependency order.
 fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_>]) -> Read<Scenario> {
     let profile = root.or("profile", Profile::Fast, |item| Profile::parse(item.text()?).map_err(|why| item.bad(why)))?;
     let duration = duration(root)?;
@@ -219,7 +223,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
             topic_sizes(&topics, auto_created(root, &topics, &cluster)?, &admin_commands),
             &clients,
             &cluster.config,
-            // The configurations of the producers are read later, since their tables name topics.
+            // The producer configurations have not been parsed yet, because the producer tables refer to topics.
             root.get("producers").is_some_and(|item| item.source.text.contains("transactional.id")),
         ),
         clients,
@@ -227,12 +231,12 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         users,
         end,
     };
-    // After the processes, which regions name, and before racks, which follow from them.
+    // Regions are parsed after the processes that they list, and before the racks that are derived from them.
     scope.geography = geography(root, &scope)?;
     set_racks(&mut cluster, &scope.geography);
     scope.racks = cluster.all_racks();
     no_effect.extend(without_effect(&admin_commands));
-    // After the scope: the tables name their servers.
+    // `[[servers]]` is parsed after the scope is complete, because its tables refer to servers by name.
     cluster.servers = servers(root, &cluster, &scope, &mut no_effect)?;
     let variants = variants(root, cluster.release, settings)?;
     let edition = root.or("edition", 1, |item| item.number(1, EDITION_MAX))?;
@@ -284,7 +288,7 @@ fn assemble(root: &ReadTable<'_>, settings: &Settings<'_>, rules: &[RuleTable<'_
         file: String::new(),
         settings: Vec::new(),
     };
-    // Last: a mistake in what makes the run is reported before one in what is told about it.
+    // The guide is parsed last, so that errors that affect the run are reported before errors in the guide.
     let (moments, left_out) = guide(root, &scope, !settings.is_empty())?;
     scenario.guide = moments;
     scenario.notes.extend(left_out);
@@ -298,17 +302,17 @@ fn name(root: &ReadTable<'_>) -> Read<String> {
     if !name.is_empty() && name.chars().all(is_legal) {
         return Ok(name.to_owned());
     }
-    Err(item.bad(format!("`{name}` is not a valid scenario name")).help("write small letters, digits and `-`, such as lost-ack"))
+    Err(item.bad(format!("`{name}` is not a valid scenario name")).help("use only lowercase letters, digits and `-`, as in lost-ack"))
 }
 
 fn kind(root: &ReadTable<'_>, expect: &Expectation) -> Read<ScenarioKind> {
     let Some(item) = root.get("kind") else { return Ok(ScenarioKind::Story) };
     let index = KINDS.iter().position(|kind| *kind == item.written());
     let kind = index.and_then(|index| KIND_VALUES.get(index).copied()).unwrap_or(ScenarioKind::Story);
-    // Without expected counts a measurement could not fail.
+    // Without expected counts, a measurement could never fail.
     if kind == ScenarioKind::Measure && expect.counts.is_empty() {
-        let wrong = item.bad("a scenario of kind `measure` needs `counts`");
-        return Err(wrong.help("[expect] counts = { elections = \"<= 2\" }"));
+        let wrong = item.bad("a scenario of kind `measure` requires `counts`");
+        return Err(wrong.help("add a key such as counts = { elections = \"<= 2\" } to [expect]"));
     }
     Ok(kind)
 }
@@ -333,7 +337,8 @@ fn duration(root: &ReadTable<'_>) -> Read<Duration> {
     if duration <= DURATION_MAX { Ok(duration) } else { Err(item.bad("`duration` must be at most 30d")) }
 }
 
-/// Kafka's admin client: request.timeout.ms 30 s, retry.backoff.ms 100 ms, default.api.timeout.ms 60 s.
+/// Configures the admin client from Kafka's defaults, which are 30 s for request.timeout.ms, 100 ms for retry.backoff.ms and 60 s
+/// for default.api.timeout.ms.
 fn admin_setup(clients: &ClientNames, profile: Profile, brokers: u16) -> AdminSetup {
     let admin = clients.all.iter().find(|(name, _)| name == ADMIN_ID);
     let process = admin.map(|(_, process)| *process).expect("every scenario has an admin client");

@@ -1,4 +1,4 @@
-//! Reads `[[regions]]` and `[line]`, and lets racks follow from regions.
+//! Parses `[[regions]]` and `[line]`, and derives racks from regions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,18 +15,18 @@ use crate::scenario::reader::client_names::{ADMIN_ID, is_reserved};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Duration;
 
-/// Each pair of them needs a distance.
+/// The maximum number of regions. The limit is low because every pair of regions needs a distance.
 const REGIONS_MAX: usize = 16;
-/// Far more than any two places on earth have.
+/// The maximum round-trip time, which is far greater than between any two places on Earth.
 const DISTANCE_MAX: Duration = Duration::from_secs(10);
-/// As the names of applications in a session.
+/// The maximum length of a name, which matches the limit for application names in a session.
 const NAME_MAX: usize = 60;
 
 pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<Geography> {
     let line = root.get("line").map(|item| line(root, &item, scope)).transpose()?;
     let tables = root.tables("regions", &REGION)?;
     if let Some(table) = tables.get(REGIONS_MAX) {
-        return Err(table.bad(format!("{} regions are too many", tables.len())).help(format!("a run has at most {REGIONS_MAX}")));
+        return Err(table.bad(format!("too many regions ({})", tables.len())).help(format!("a run can have at most {REGIONS_MAX} regions")));
     }
     let mut geography = Geography { regions: Vec::new(), line };
     for table in &tables {
@@ -35,21 +35,21 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
     }
     let Some(first) = tables.first() else { return Ok(geography) };
     refuse_racks(root)?;
-    // When all names are known: a region may name a later one.
+    // Parse the distances once all names are known, because a region may refer to a later region.
     for table in &tables {
         distances(table, &mut geography)?;
         table.close();
     }
     require_distances(&tables, &geography)?;
     if let Some(server) = scope.servers().find(|server| geography.region_of(*server).is_none()) {
-        let wrong = first.need("machines").bad(format!("`{server}` is in no region"));
-        return Err(wrong.help(format!("add \"{server}\" to the `machines` of one: with regions every server needs one")));
+        let wrong = first.need("machines").bad(format!("`{server}` does not belong to any region"));
+        return Err(wrong.help(format!("add \"{server}\" to the `machines` of a region; if a scenario has regions, every server must belong to one")));
     }
     add_other_clients(&mut geography, scope);
     Ok(geography)
 }
 
-/// The rack of a server is its region.
+/// Sets the rack of each server to the name of its region.
 pub(in crate::scenario) fn set_racks(cluster: &mut Cluster, geography: &Geography) {
     if geography.regions.is_empty() {
         return;
@@ -61,25 +61,26 @@ pub(in crate::scenario) fn set_racks(cluster: &mut Cluster, geography: &Geograph
     (cluster.racks, cluster.controller_racks) = (racks(brokers), racks(controllers));
 }
 
-/// The `client.rack` of a consumer is its region, unless it has another. The brokers' `replica.selector.class` decides whether it reads
-/// there (KIP-392).
+/// Sets each consumer's `client.rack` to its region, unless the key is already set. The brokers' `replica.selector.class`
+/// determines whether the consumer fetches from a replica in that region (KIP-392).
 pub(in crate::scenario) fn set_client_racks(consumers: &mut [ConsumerSpec], geography: &Geography) {
     for setup in consumers.iter_mut().map(|consumer| &mut consumer.setup).filter(|setup| setup.config.client_rack.is_none()) {
         setup.config.client_rack = geography.region_of(setup.process).map(|region| Arc::new(region.name.clone()));
     }
 }
 
-/// The name of a region or a cluster. It stands where faults name processes.
+/// Parses the name of a region or a cluster. Such a name can appear wherever a fault names a process.
 pub(in crate::scenario) fn place_name(item: &KeyItem<'_>, what: &str) -> Read<String> {
     let name = item.text()?;
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
     if !name.starts_with(|letter: char| letter.is_ascii_alphabetic()) || !name.chars().all(is_legal) || name.len() > NAME_MAX {
-        let wrong = item.bad(format!("`{name}` is not a valid name of a {what}"));
-        return Err(wrong.help(format!("write a letter, then letters, digits, `_` and `-`, at most {NAME_MAX}: west, eu-1")));
+        let wrong = item.bad(format!("`{name}` is not a valid {what} name"));
+        return Err(wrong.help(format!("a name starts with a letter, followed by letters, digits, `_` or `-`, and has at most {NAME_MAX} characters, \
+         such as west or eu-1")));
     }
     if is_reserved(name) || is_like_server(name) {
-        let wrong = item.bad(format!("`{name}` has another meaning in faults"));
-        return Err(wrong.help(format!("give the {what} another name, such as west")));
+        let wrong = item.bad(format!("`{name}` is reserved as a fault target"));
+        return Err(wrong.help(format!("give the {what} a different name, such as west")));
     }
     Ok(name.to_owned())
 }
@@ -94,39 +95,39 @@ fn line(root: &ReadTable<'_>, item: &KeyItem<'_>, scope: &NamesInScope) -> Read<
     let item = table.need("to");
     let to = place_name(&item, "cluster")?;
     if from == to {
-        return Err(item.bad(format!("a line cannot lead from `{from}` to itself")).help("write the `name` of the other scenario"));
+        return Err(item.bad(format!("cluster `{from}` cannot be linked to itself")).help("use the `name` of the other scenario"));
     }
     let distance = table.get("distance").map(|item| distance(&item)).transpose()?;
     table.close();
     Ok(Line { far_client: scope.process_named(&to), from, to, distance })
 }
 
-/// A region without its distances. `known`: those before it.
+/// Parses a region without its distances. `known` contains the preceding regions.
 fn region(table: &ReadTable<'_>, known: &Geography, scope: &NamesInScope) -> Read<Region> {
     let item = table.need("name");
     let name = place_name(&item, "region")?;
     if known.region(&name).is_some() {
-        return Err(item.bad(format!("there are two regions named `{name}`")).help("list all its machines in one table"));
+        return Err(item.bad(format!("duplicate region name `{name}`")).help("list all machines of a region in one table"));
     }
     if known.line.as_ref().is_some_and(|line| line.to == name) {
-        return Err(item.bad(format!("`{name}` is the other cluster")).help("give the region another name"));
+        return Err(item.bad(format!("`{name}` is already the name of the other cluster")).help("give the region a different name"));
     }
     if scope.process_named(&name).is_some() || scope.clients_of_table(&name).is_some() {
-        return Err(item.bad(format!("`{name}` is a client")).help("give the region another name: faults name both"));
+        return Err(item.bad(format!("`{name}` is already the name of a client")).help("give the region a different name, because faults can target both clients and regions"));
     }
     let list = table.need("machines");
     let items = list.items()?;
     if items.is_empty() {
-        let wrong = list.bad(format!("the region `{name}` has no machines"));
-        return Err(wrong.help("write its servers and clients, as in machines = [\"b1\", \"k1\"], or remove the region"));
+        let wrong = list.bad(format!("region `{name}` has no machines"));
+        return Err(wrong.help("list the region's servers and clients, as in machines = [\"b1\", \"k1\"], or remove the region"));
     }
     let mut machines = Vec::new();
     for item in items {
         for machine in machines_named(&item, scope)? {
             let other = known.region_of(machine).map(|other| &other.name).or(machines.contains(&machine).then_some(&name));
             if let Some(other) = other {
-                let wrong = item.bad(format!("`{}` is in the region `{other}` already", scope.name_of(machine)));
-                return Err(wrong.help("a machine is in one region: remove one of the two"));
+                let wrong = item.bad(format!("`{}` is already in region `{other}`", scope.name_of(machine)));
+                return Err(wrong.help("a machine can belong to only one region, so remove one of the entries"));
             }
             machines.push(machine);
         }
@@ -135,10 +136,11 @@ fn region(table: &ReadTable<'_>, known: &Geography, scope: &NamesInScope) -> Rea
     Ok(Region { name, machines, distances: BTreeMap::new() })
 }
 
-/// A process, the clients of a table with a `count`, or none for an application that has not connected.
+/// Resolves a name to one process or to the clients of a table with a `count`. Returns an empty list for an external client that
+/// has not connected yet.
 fn machines_named(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<ProcessId>> {
     let name = item.text()?;
-    // A session writes the `client.id` of an application with `-` for what a name cannot have.
+    // A session replaces the characters of a `client.id` that are invalid in a name with `-`.
     let in_session = name.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_', "-");
     if let Some(process) = scope.process_named(if scope.has_applications { &in_session } else { name }) {
         return Ok(vec![process]);
@@ -146,24 +148,24 @@ fn machines_named(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Vec<ProcessI
     match scope.clients_of_table(name) {
         Some(clients) => Ok(clients.to_vec()),
         None if scope.has_applications && !is_like_server(name) && !name.is_empty() => Ok(Vec::new()),
-        None => Err(item.bad(format!("there is no process `{name}`")).help(scope.known_processes(name))),
+        None => Err(item.bad(format!("unknown process `{name}`")).help(scope.known_processes(name))),
     }
 }
 
 fn refuse_racks(root: &ReadTable<'_>) -> Read<()> {
     let cluster = root.need("cluster").table(&CLUSTER)?;
     if let Some(item) = cluster.get("racks").or_else(|| cluster.get("controller-racks")) {
-        let wrong = item.bad(format!("`{}` and [[regions]] exclude each other", item.key));
-        return Err(wrong.help(format!("remove `{}`: the rack of a server is its region", item.key)));
+        let wrong = item.bad(format!("`{}` and [[regions]] are mutually exclusive", item.key));
+        return Err(wrong.help(format!("remove `{}`, because a server's rack is its region", item.key)));
     }
     let network = root.get("network").map(|item| item.table(&NETWORK)).transpose()?;
     match network.and_then(|network| network.get("between")) {
-        Some(item) => Err(item.bad("`between` and [[regions]] exclude each other").help("write the `distance` of the regions")),
+        Some(item) => Err(item.bad("`between` and [[regions]] are mutually exclusive").help("set `distance` on the regions instead")),
         None => Ok(()),
     }
 }
 
-/// Reads the distances of one region, and enters each in both regions.
+/// Parses the distances of one region, and records each distance in both regions.
 fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
     let own = table.need("name").text()?;
     for entry in table.or("distance", Vec::new(), KeyItem::entries)? {
@@ -171,8 +173,8 @@ fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
         check_other(own, &entry, geography)?;
         let distance = distance(&entry.item)?;
         if let Some(earlier) = geography.region(own).and_then(|region| region.distances.get(other)).filter(|d| **d != distance) {
-            let wrong = entry.item.bad(format!("`{other}` says that its distance to `{own}` is {earlier}"));
-            return Err(wrong.help("a distance is the round trip, the same from both ends: write it once"));
+            let wrong = entry.item.bad(format!("`{other}` already sets its distance to `{own}` to {earlier}"));
+            return Err(wrong.help("a distance is a round-trip time and is the same in both directions, so specify it only once"));
         }
         for (from, to) in [(own, other), (other, own)] {
             if let Some(region) = geography.regions.iter_mut().find(|region| region.name == from) {
@@ -183,24 +185,24 @@ fn distances(table: &ReadTable<'_>, geography: &mut Geography) -> Read<()> {
     Ok(())
 }
 
-/// Errors: a distance leads to no other place.
+/// Returns an error if a distance does not refer to another region or to the other cluster.
 fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read<()> {
     let other = entry.item.key;
     let wrong = |message: String| -> ScenarioError { entry.item.source.mistake(&entry.key_span, message) };
     if other == own {
-        let wrong = wrong(format!("the region `{own}` cannot have a distance to itself"));
-        return Err(wrong.help("remove it: within a region messages take the `latency` of [network]"));
+        let wrong = wrong(format!("region `{own}` cannot have a distance to itself"));
+        return Err(wrong.help("remove this entry; messages within a region use the `latency` in [network]"));
     }
     if geography.region(other).is_some() || geography.line.as_ref().is_some_and(|line| line.to == other) {
         return Ok(());
     }
-    let wrong = wrong(format!("the region `{other}` has no machines"));
+    let wrong = wrong(format!("unknown region `{other}`"));
     let others = geography.regions.iter().map(|region| region.name.as_str()).filter(|name| *name != own);
     Err(wrong.help(match nearest(other, others) {
         Some(near) => format!("did you mean `{near}`?"),
         None => format!(
-            "add [[regions]] with name = \"{other}\" and its `machines`; if it is another cluster, serve both: tribunal serve \
-             {own}.toml {other}.toml"
+            "add a [[regions]] table with name = \"{other}\" and its `machines`, or if it is another cluster, serve both \
+             with `tribunal serve {own}.toml {other}.toml`"
         ),
     }))
 }
@@ -208,24 +210,25 @@ fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read
 fn distance(item: &KeyItem<'_>) -> Read<Duration> {
     let distance = item.time()?;
     if distance > DISTANCE_MAX {
-        return Err(item.bad("a distance must be at most 10s").help("it is the round trip: across a continent about \"70ms\""));
+        return Err(item.bad("a distance must be at most 10s").help("a distance is a round-trip time, which is about \"70ms\" across a continent"));
     }
     Ok(distance)
 }
 
-/// A distance that is left out would make two regions neighbours without a word.
+/// Requires a distance for every pair of regions. A missing distance would otherwise silently be treated as zero.
 fn require_distances(tables: &[ReadTable<'_>], geography: &Geography) -> Read<()> {
     for (index, (table, region)) in tables.iter().zip(&geography.regions).enumerate() {
         if let Some(other) = geography.regions.iter().skip(index + 1).find(|other| !region.distances.contains_key(&other.name)) {
             let item = table.get("distance").unwrap_or_else(|| table.need("name"));
-            let wrong = item.bad(format!("there is no distance between `{}` and `{}`", region.name, other.name));
-            return Err(wrong.help(format!("write the round trip: distance = {{ {} = \"70ms\" }}", other.name)));
+            let wrong = item.bad(format!("missing distance between `{}` and `{}`", region.name, other.name));
+            return Err(wrong.help(format!("add the round-trip time, as in distance = {{ {} = \"70ms\" }}", other.name)));
         }
     }
     Ok(())
 }
 
-/// Clients that no region names are in the first. The admin client stands for operators, who reach what is left from anywhere.
+/// Adds the clients that no region lists to the first region. The admin client is excluded, because it represents operators, who
+/// can reach the surviving servers from anywhere.
 fn add_other_clients(geography: &mut Geography, scope: &NamesInScope) {
     let far_client = geography.line.as_ref().and_then(|line| line.far_client);
     let clients = scope.clients.all.iter().filter(|(name, client)| name != ADMIN_ID && Some(*client) != far_client);

@@ -1,4 +1,4 @@
-//! The names that the parts of a scenario may refer to: processes, racks, regions, groups, topics.
+//! The names of the processes, racks, regions, groups and topics that the parts of a scenario can refer to.
 
 use crate::config::{BrokerConfig, nearest};
 use crate::event::{OFFSETS_TOPIC, TRANSACTIONS_TOPIC};
@@ -16,24 +16,25 @@ use crate::time::{Duration, Instant};
 #[derive(Clone, Debug)]
 pub(in crate::scenario) struct NamesInScope {
     pub brokers: u16,
-    /// The servers with the controller role, standbys included.
+    /// The servers with the controller role, including standbys.
     pub controllers: Vec<ProcessId>,
-    /// In order, each once.
+    /// The names of the racks, sorted and without duplicates.
     pub racks: Vec<String>,
     pub geography: Geography,
-    /// The clients, in the order of their numbers.
+    /// The clients, sorted by number.
     pub clients: ClientNames,
-    /// The topics of `[[topics]]` and `[[admin]]`, each with its largest number of partitions.
+    /// The topics from `[[topics]]` and `[[admin]]`, each with its maximum number of partitions.
     pub topics: Vec<(String, u32)>,
-    /// Programs outside are clients too, whose groups no text names: in a session with applications, and in a scenario for one.
+    /// Whether external clients can take part, in which case the scenario does not list all consumer groups. This applies to
+    /// sessions with external clients and to scenarios written for such sessions.
     pub has_applications: bool,
     pub users: Vec<UserSpec>,
-    /// The end of the run.
+    /// The time at which the run ends.
     pub end: Instant,
 }
 
 impl Scenario {
-    /// Every process with its name: brokers, controllers, then clients in the order of their ids.
+    /// Returns every process with its name. Brokers come first, followed by controllers and then by clients in ID order.
     #[must_use]
     pub fn processes(&self) -> Vec<(ProcessId, String)> {
         let scope = NamesInScope::of(self);
@@ -43,7 +44,7 @@ impl Scenario {
 }
 
 impl NamesInScope {
-    /// The scope of a scenario that is read already.
+    /// Builds the scope of a scenario that has already been parsed.
     pub(in crate::scenario) fn of(scenario: &Scenario) -> Self {
         let clients = ClientNames::of(scenario);
         Self {
@@ -64,7 +65,7 @@ impl NamesInScope {
         }
     }
 
-    /// The brokers, then the controllers that are not brokers as well.
+    /// Returns the brokers, followed by the dedicated controllers.
     pub(in crate::scenario) fn servers(&self) -> impl Iterator<Item = ProcessId> {
         let brokers = (1..=self.brokers).map(|number| ProcessId::Broker(BrokerId(number)));
         brokers.chain(self.controllers.iter().copied().filter(|process| matches!(process, ProcessId::Controller(_))))
@@ -75,7 +76,7 @@ impl NamesInScope {
     }
 
     pub(in crate::scenario) fn process_named(&self, name: &str) -> Option<ProcessId> {
-        // No client has the name of a server, see `client_id`.
+        // A client cannot have the name of a server (see `client_id`).
         let client = self.clients.all.iter().find(|(client, _)| client == name).map(|(_, process)| *process);
         client.or_else(|| self.servers().find(|server| server.to_string() == name))
     }
@@ -87,37 +88,37 @@ impl NamesInScope {
 
     pub(in crate::scenario) fn process(&self, item: &KeyItem<'_>) -> Read<ProcessId> {
         let name = item.text()?;
-        self.process_named(name).ok_or_else(|| item.bad(format!("there is no process `{name}`")).help(self.known_processes(name)))
+        self.process_named(name).ok_or_else(|| item.bad(format!("unknown process `{name}`")).help(self.known_processes(name)))
     }
 
-    /// The consumers of a group; `None` when there is no such group.
+    /// Returns the consumers in a group, or `None` if the group does not exist.
     pub(in crate::scenario) fn members(&self, group: &str) -> Option<&[ProcessId]> {
         self.clients.groups.iter().find(|(name, _)| name == group).map(|(_, members)| members.as_slice())
     }
 
-    /// Checks the name of a group, which is part of `item`.
+    /// Validates a group name that appears in `item`.
     pub(in crate::scenario) fn group_in(&self, item: &KeyItem<'_>, name: &str) -> Read<String> {
         if self.has_applications || self.members(name).is_some() {
             return Ok(name.to_owned());
         }
-        let wrong = item.bad(format!("there is no group `{name}`"));
+        let wrong = item.bad(format!("unknown consumer group `{name}`"));
         let names = self.clients.groups.iter().map(|(name, _)| name.as_str());
         Err(match nearest(name, names.clone()) {
             Some(near) => wrong.help(format!("did you mean `{near}`?")),
-            None if self.clients.groups.is_empty() => wrong.help("no consumer has a `group`"),
-            None => wrong.help(format!("there are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
+            None if self.clients.groups.is_empty() => wrong.help("none of the scenario's consumers has a `group`"),
+            None => wrong.help(format!("the groups are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
         })
     }
 
-    /// The clients of the table with this id, if it has a `count`.
+    /// Returns the clients of the table with the given ID, if that table has a `count`.
     pub(in crate::scenario) fn clients_of_table(&self, id: &str) -> Option<&[ProcessId]> {
         self.clients.tables.iter().find(|(name, _)| name == id).map(|(_, clients)| clients.as_slice())
     }
 
-    /// The help for a process name that does not exist.
+    /// Returns a suggestion for an unknown process name.
     pub(in crate::scenario) fn known_processes(&self, wrong: &str) -> String {
         if let Some(clients) = self.clients_of_table(wrong) {
-            return format!("`{wrong}` names several clients: {wrong}-1 to {wrong}-{}", clients.len());
+            return format!("`{wrong}` refers to several clients, {wrong}-1 to {wrong}-{}", clients.len());
         }
         let clients = self.clients.all.iter().map(|(name, _)| name.as_str());
         let server = self.servers().map(|server| server.to_string()).find(|name| name.eq_ignore_ascii_case(wrong));
@@ -132,20 +133,20 @@ impl NamesInScope {
         let mut names = vec![range('b', self.brokers)];
         names.extend((controllers > 0).then(|| range('k', u16::try_from(controllers).unwrap_or(u16::MAX))));
         names.extend(clients.map(str::to_owned));
-        format!("there are {}", names.join(", "))
+        format!("the processes are {}", names.join(", "))
     }
 
     pub(in crate::scenario) fn topic(&self, item: &KeyItem<'_>) -> Read<String> {
         self.topic_in(item, item.text()?)
     }
 
-    /// Checks the name of a topic, which is part of `item`.
+    /// Validates a topic name that appears in `item`.
     pub(in crate::scenario) fn topic_in(&self, item: &KeyItem<'_>, text: &str) -> Read<String> {
         let is_there = self.topics.iter().any(|(name, _)| name == text);
         if is_there { Ok(text.to_owned()) } else { Err(self.no_topic(item, text)) }
     }
 
-    /// A topic or one of its partitions, as `orders` or `orders-0`. If there is a topic `orders-0`, that is meant.
+    /// Parses a topic (`orders`) or a partition (`orders-0`). If a topic is named `orders-0`, the topic takes precedence.
     pub(in crate::scenario) fn topic_or_partition(&self, item: &KeyItem<'_>) -> Read<(String, Option<PartitionIndex>)> {
         let text = item.text()?;
         if self.topics.iter().any(|(name, _)| name == text) {
@@ -154,32 +155,32 @@ impl NamesInScope {
         self.partition_in(item, text).map(|(topic, partition)| (topic, Some(partition)))
     }
 
-    /// A warning for each topic whose name is also that of a partition.
+    /// Returns a warning for each topic whose name is also the name of a partition.
     pub(in crate::scenario) fn ambiguous_names(&self) -> Vec<String> {
         let note = |(name, _): &(String, u32)| {
             let (topic, number) = name.rsplit_once('-')?;
             let number: u32 = number.parse().ok()?;
             let (topic, _) = self.topics.iter().find(|(other, count)| other == topic && number < *count)?;
             Some(format!(
-                "`{name}` is a topic and partition {number} of `{topic}`: for producers it is the topic, and everywhere else the \
-                 partition (the partitions of the topic are `{name}-0` and so on)"
+                "`{name}` is both a topic and partition {number} of `{topic}`: producers use the topic, and all other \
+                 references use the partition (the topic's own partitions are `{name}-0` and so on)"
             ))
         };
         self.topics.iter().filter_map(note).collect()
     }
 
-    /// A partition as `orders-0`.
+    /// Parses a partition such as `orders-0`.
     pub(in crate::scenario) fn partition(&self, item: &KeyItem<'_>) -> Read<(String, PartitionIndex)> {
         self.partition_in(item, item.text()?)
     }
 
-    /// A partition as `orders-0`, which is part of `item`.
+    /// Parses a partition such as `orders-0` that appears in `item`.
     pub(in crate::scenario) fn partition_in(&self, item: &KeyItem<'_>, text: &str) -> Read<(String, PartitionIndex)> {
-        // Names of topics may contain `-`, so the last one separates the partition.
+        // Topic names may contain `-`, so the partition number follows the last `-`.
         let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse::<u32>().ok()?)));
         let Some((topic, partition)) = parts else {
             if self.topics.iter().any(|(name, _)| name == text) {
-                return Err(item.bad(format!("`{text}` names no partition")).help(format!("its first partition is `{text}-0`")));
+                return Err(item.bad(format!("`{text}` is a topic, not a partition")).help(format!("add a partition number, as in `{text}-0`")));
             }
             return Err(self.no_topic(item, text));
         };
@@ -189,35 +190,35 @@ impl NamesInScope {
         if partition >= *count {
             let last = count.saturating_sub(1);
             return Err(item
-                .bad(format!("there is no partition `{text}`"))
-                .help(format!("the last of `{topic}` is `{topic}-{last}`")));
+                .bad(format!("unknown partition `{text}`"))
+                .help(format!("the last partition of `{topic}` is `{topic}-{last}`")));
         }
         Ok((topic.to_owned(), PartitionIndex(partition)))
     }
 
     fn no_topic(&self, item: &KeyItem<'_>, topic: &str) -> crate::scenario::ScenarioError {
-        let wrong = item.bad(format!("there is no topic `{topic}`"));
+        let wrong = item.bad(format!("unknown topic `{topic}`"));
         let names = self.topics.iter().map(|(name, _)| name.as_str());
         match nearest(topic, names.clone()) {
             Some(name) => wrong.help(format!("did you mean `{name}`?")),
             None if self.topics.is_empty() => wrong.help("neither [[topics]] nor [[admin]] creates a topic"),
-            None => wrong.help(format!("there are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
+            None => wrong.help(format!("the topics are {}", names.map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", "))),
         }
     }
 
-    /// The time of a beginning, which must be before the end of the run.
+    /// Parses a start time, which must be before the end of the run.
     pub(in crate::scenario) fn moment(&self, item: &KeyItem<'_>) -> Read<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
         if at < self.end { Ok(at) } else { Err(self.past_the_end(item, &format!("`{}` is {}", item.key, item.written()))) }
     }
 
-    /// The time of an end, which may be that of the run.
+    /// Parses an end time, which must not be after the end of the run.
     pub(in crate::scenario) fn until(&self, item: &KeyItem<'_>) -> Read<Instant> {
         let at = Instant::ZERO.plus(item.time()?);
         if at <= self.end { Ok(at) } else { Err(self.past_the_end(item, &format!("`{}` is {}", item.key, item.written()))) }
     }
 
-    /// The duration of something that begins at `from` and must end with the run or before.
+    /// Parses the duration of a fault that starts at `from`. The fault must not end after the end of the run.
     pub(in crate::scenario) fn lasting(&self, item: &KeyItem<'_>, from: Instant) -> Read<Duration> {
         let span = item.time()?;
         let over = from.plus(span);
@@ -234,7 +235,7 @@ impl NamesInScope {
     }
 }
 
-/// The topics that brokers create when a client first uses them (`auto.create.topics.enable`), with their partitions.
+/// Returns the topics that brokers create on first use (`auto.create.topics.enable`), with their partition counts.
 fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
     let config = &scenario.cluster.config;
     let written = scenario.producers.iter().map(|producer| &producer.setup.topic);
@@ -244,7 +245,8 @@ fn auto_created_topics(scenario: &Scenario) -> Vec<(String, u32)> {
     all.map(|topic| (topic.clone(), auto_created_partitions(topic, config))).collect()
 }
 
-/// Adds the internal topics: that of the offsets if there are groups that may commit, and that of transactions.
+/// Adds the internal topics. The offsets topic is added if there are consumer groups, and the transaction state topic is added if
+/// there are transactions.
 pub(in crate::scenario) fn all_topics(
     made: Vec<(String, u32)>,
     clients: &ClientNames,
@@ -252,7 +254,8 @@ pub(in crate::scenario) fn all_topics(
     has_transactions: bool,
 ) -> Vec<(String, u32)> {
     let mut all = made;
-    // Kafka creates them when a client first looks for its coordinator, even without `auto.create.topics.enable`.
+    // Kafka creates the internal topics when a client first looks up its coordinator, even if `auto.create.topics.enable` is
+    // disabled.
     for (topic, partitions, is_used) in [
         (OFFSETS_TOPIC, config.offsets_topic_partitions, !clients.groups.is_empty()),
         (TRANSACTIONS_TOPIC, config.transactions_topic_partitions, has_transactions),
@@ -264,7 +267,7 @@ pub(in crate::scenario) fn all_topics(
     all
 }
 
-/// A time as decimal seconds without trailing zeros.
+/// Formats a time as decimal seconds without trailing zeros.
 pub(in crate::scenario) fn seconds(at: Instant) -> String {
     let text = format!("{}.{:06}", at.0 / 1_000_000, at.0 % 1_000_000);
     text.trim_end_matches('0').trim_end_matches('.').to_owned()

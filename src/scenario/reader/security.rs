@@ -1,4 +1,4 @@
-//! Reads `[[users]]`, `[[certificates]]`, the users of clients, and the faults and admin commands about them.
+//! Parses `[[users]]`, `[[certificates]]`, the `user` key of clients, and the faults and admin commands that concern security.
 
 use crate::config::{BrokerConfig, Owner, nearest};
 use crate::ids::ProcessId;
@@ -19,28 +19,28 @@ use crate::security::{Acl, AclFilter, CLUSTER_NAME, Operation, ResourceKind, WIL
 
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const NAME_MAX: usize = 64;
-/// How far from the start of a run a certificate may begin or end: a hundred years.
+/// The maximum time between the start of a run and either end of a certificate's validity period, which is 100 years.
 const VALIDITY_MAX: i64 = 100 * Validity::USUAL_US;
 
-/// Reads `[[users]]`, and lets the servers judge by their rights.
+/// Parses `[[users]]`, and configures the servers to authorize requests.
 pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, config: &mut BrokerConfig) -> Read<Vec<UserSpec>> {
     let mut users: Vec<UserSpec> = Vec::new();
     for table in root.tables("users", &USER)? {
         let item = table.need("name");
         let name = user_name(&item, item.text()?)?;
         if users.iter().any(|user| user.name == name) {
-            return Err(item.bad(format!("there are two users named `{name}`")));
+            return Err(item.bad(format!("duplicate user name `{name}`")));
         }
         let given = settings.of_security("user", name);
         refuse_key(&given, "name")?;
         let over = TableOverlay::new(&USER, Some(&table), "", &given)?;
         let mut acls = over.or("acls", Vec::new(), |item| rights(item, name, true))?;
         acls.extend(over.or("deny-acls", Vec::new(), |item| rights(item, name, false))?);
-        #[allow(clippy::redundant_closure_for_method_calls, reason = "the method alone is not generic over the lifetime")]
+        #[allow(clippy::redundant_closure_for_method_calls, reason = "the bare method is not generic over the lifetime")]
         let user = UserSpec { name: name.to_owned(), is_super: over.or("super", false, |item| item.truth())?, acls };
         table.close();
         if user.is_super && name == WILDCARD {
-            return Err(item.bad("`super.users` has no wildcard").help("acls = [\"all topic *\", \"all group *\"]"));
+            return Err(item.bad("`super.users` does not support the wildcard `*`").help("grant the permissions explicitly, as in acls = [\"all topic *\", \"all group *\"]"));
         }
         if user.is_super {
             let separator = if config.super_users.is_empty() { "" } else { ";" };
@@ -59,7 +59,8 @@ fn refuse_key(settings: &[Given<'_>], key: &str) -> Read<()> {
     found.map_or(Ok(()), |given| Err(given.bad_key(format!("`{key}` cannot be changed by a setting"))))
 }
 
-/// Whether a scenario can have a user of this name. A served cluster names files after its users.
+/// Returns whether `name` is a valid user name. The characters are restricted because a served cluster uses user names as file
+/// names.
 #[must_use]
 pub fn is_user_name(name: &str) -> bool {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.');
@@ -70,8 +71,9 @@ fn user_name<'n>(item: &KeyItem<'_>, name: &'n str) -> Read<&'n str> {
     if name == WILDCARD || is_user_name(name) {
         return Ok(name);
     }
-    let wrong = item.bad(format!("`{name}` is not a valid name of a user"));
-    Err(wrong.help(format!("a name is a letter, then letters, digits, `_`, `-` and `.`, at most {NAME_MAX}; without `User:`")))
+    let wrong = item.bad(format!("`{name}` is not a valid user name"));
+    Err(wrong.help(format!("a name starts with a letter, followed by letters, digits, `_`, `-` or `.`, has at most {NAME_MAX} characters \
+     and omits the `User:` prefix")))
 }
 
 fn rights(item: &KeyItem<'_>, user: &str, allows: bool) -> Read<Vec<Acl>> {
@@ -85,7 +87,7 @@ fn rights(item: &KeyItem<'_>, user: &str, allows: bool) -> Read<Vec<Acl>> {
     Ok(acls)
 }
 
-/// `read,describe group pack* from 10.0.0.7`: an ACL for each operation.
+/// Parses a permission such as `read,describe group pack* from 10.0.0.7` into one ACL per operation.
 fn right(item: &KeyItem<'_>, words: &[&str], user: &str, allows: bool) -> Read<Vec<Acl>> {
     let (words, host) = match words {
         [words @ .., "from", host] => (words, *host),
@@ -95,22 +97,23 @@ fn right(item: &KeyItem<'_>, words: &[&str], user: &str, allows: bool) -> Read<V
         [operations, "cluster"] => (operations, "cluster", CLUSTER_NAME),
         [operations, kind, name] if kind != "cluster" => (operations, kind, name),
         _ => {
-            let help = "write \"write topic orders\", \"read group pack*\" or \"create cluster\"";
-            return Err(item.bad(format!("`{}` is no right", words.join(" "))).help(help));
+            let help = "expected an operation, a resource type and a name, such as \"write topic orders\", \"read group pack*\" or \
+             \"create cluster\"";
+            return Err(item.bad(format!("invalid ACL `{}`", words.join(" "))).help(help));
         }
     };
     let kinds = ResourceKind::VALUES.iter().map(|kind| kind.word());
-    let kind = ResourceKind::from_word(kind).ok_or_else(|| unknown(item, "kind of resource", kind, kinds))?;
+    let kind = ResourceKind::from_word(kind).ok_or_else(|| unknown(item, "resource type", kind, kinds))?;
     let (name, is_prefixed) =
         name.strip_suffix(WILDCARD).filter(|prefix| !prefix.is_empty()).map_or((name, false), |prefix| (prefix, true));
     if (is_prefixed || name != WILDCARD) && name.contains(WILDCARD) {
-        return Err(item.bad("Kafka has a wildcard only at the end of a name"));
+        return Err(item.bad("Kafka supports a wildcard only at the end of a resource name"));
     }
     let known = || kind.operations().iter().copied().chain([Operation::All]);
     let acl = |word: &str| {
         let operation = known().find(|operation| operation.word() == word);
         let operation = operation
-            .ok_or_else(|| unknown(item, &format!("operation on a {}", kind.word()), word, known().map(Operation::word)))?;
+            .ok_or_else(|| unknown(item, &format!("{} operation", kind.word()), word, known().map(Operation::word)))?;
         Ok(Acl {
             kind,
             name: name.to_owned(),
@@ -125,14 +128,14 @@ fn right(item: &KeyItem<'_>, words: &[&str], user: &str, allows: bool) -> Read<V
 }
 
 fn unknown<'w>(item: &KeyItem<'_>, what: &str, word: &str, known: impl Iterator<Item = &'w str> + Clone) -> ScenarioError {
-    item.bad(format!("`{word}` is no {what}")).help(advice(word, known))
+    item.bad(format!("unknown {what} `{word}`")).help(advice(word, known))
 }
 
 fn advice<'w>(word: &str, known: impl Iterator<Item = &'w str> + Clone) -> String {
     match nearest(word, known.clone()) {
         Some(near) => format!("did you mean `{near}`?"),
         None if known.clone().next().is_none() => "the scenario has no [[users]]".to_owned(),
-        None => format!("there are {}", known.map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")),
+        None => format!("expected one of {}", known.map(|word| format!("`{word}`")).collect::<Vec<_>>().join(", ")),
     }
 }
 
@@ -161,13 +164,13 @@ impl NamesInScope {
         if !servers.is_empty() {
             return Ok(servers);
         }
-        let help = "write a server such as b1, `brokers`, `controllers`, `servers`, or one of [[users]]";
+        let help = "expected a server such as b1, `brokers`, `controllers`, `servers` or a user from [[users]]";
         let user = self.user(item).map_err(|_| item.bad(format!("`{word}` is neither a server nor a user")).help(help))?;
         Ok(vec![Holder::User(user)])
     }
 }
 
-/// Reads `[[certificates]]`, and the `user` of each client.
+/// Parses `[[certificates]]` and the `user` key of each client.
 pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Settings<'_>) -> Read<Security> {
     let mut certificates: Vec<(Holder, Validity)> = Vec::new();
     for table in root.tables("certificates", &CERTIFICATE)? {
@@ -177,7 +180,7 @@ pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, 
         let over = TableOverlay::new(&CERTIFICATE, Some(&table), "", &given)?;
         let bound = |item: &KeyItem<'_>| {
             let us = item.shift()?;
-            if us.abs() <= VALIDITY_MAX { Ok(us) } else { Err(item.bad(format!("`{}` must be within 100 years", item.key))) }
+            if us.abs() <= VALIDITY_MAX { Ok(us) } else { Err(item.bad(format!("`{}` must be within 100 years of the start of the run", item.key))) }
         };
         let validity = Validity {
             from_us: over.or("from", -Validity::USUAL_US, bound)?,
@@ -185,9 +188,9 @@ pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, 
         };
         table.close();
         if validity.from_us >= validity.until_us {
-            return Err(table.bad("`until` of a certificate must be later than `from`"));
+            return Err(table.bad("a certificate's `until` must be later than its `from`"));
         }
-        // A later table overrides an earlier one: all brokers first, then one of them.
+        // A later table overrides an earlier one, so a file can configure all brokers and then make an exception for one broker.
         for holder in scope.holders(&of)? {
             certificates.retain(|(other, _)| *other != holder);
             certificates.push((holder, validity));
@@ -203,7 +206,7 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
         ("consumers", &CONSUMER, Some(Owner::Consumer)),
         ("services", &SERVICE, None),
     ];
-    // Each command of a long session reads its text again.
+    // Skip this pass if possible, because a long session reparses its text for every command.
     let is_needed = !scope.users.is_empty() || !settings.is_empty() || root.source.text.contains("user");
     for (list, spec, owner) in lists.into_iter().filter(|_| is_needed) {
         for table in root.tables(list, spec)? {
@@ -220,7 +223,7 @@ fn users_of_clients(root: &ReadTable<'_>, scope: &NamesInScope, settings: &Setti
     Ok(clients)
 }
 
-/// Reads the action `revoke`, `change-password` or `renew-certificate` of a fault.
+/// Parses the fault actions `revoke`, `change-password` and `renew-certificate`.
 pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<(FaultAction, String)> {
     let written = item.text()?;
     let (fault, text) = match item.key {
@@ -231,13 +234,14 @@ pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
         _ => {
             let words: Vec<&str> = written.split_whitespace().collect();
             let Some((user, words)) = words.split_first().filter(|(_, words)| words.len() > 1) else {
-                return Err(item.bad("`revoke` needs a user and a right").help("revoke = \"shop write topic orders\""));
+                return Err(item.bad("`revoke` requires a user and a permission").help("use a value such as revoke = \"shop write topic orders\""));
             };
             let acls = right(item, words, user_name(item, user)?, true)?;
-            // It would delete nothing, and at its end give a right that there never was.
+            // Revoking a missing ACL would delete nothing, and ending the fault would then grant a permission that never existed.
             let is_given = |acl: &Acl| scope.users.iter().any(|user| user.acls.contains(acl));
             if let Some(missing) = acls.iter().find(|acl| !is_given(acl)) {
-                let help = "name a right as `may` has it; [[admin]] can delete any ACL, or create one that denies";
+                let help = "write the permission exactly as it appears in `acls`, or use [[admin]] to delete any ACL or to create a deny \
+                 ACL";
                 return Err(item.bad(format!("[[users]] has no ACL \"{missing}\"")).help(help));
             }
             (SecurityFault::Revoke(acls), format!("revoke the right of {user} to {}", words.join(" ")))
@@ -246,7 +250,7 @@ pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
     Ok((FaultAction::Security(fault), text))
 }
 
-/// Reads a command of `[[admin]]`; `None` if it is about something else.
+/// Parses a security-related `[[admin]]` command. Returns `None` for any other command.
 pub(in crate::scenario) fn admin_request(item: &KeyItem<'_>, words: &[&str]) -> Read<Option<Request>> {
     Ok(Some(match *words {
         [verb @ ("allow" | "deny"), user, ref words @ ..] if words.len() > 1 => {

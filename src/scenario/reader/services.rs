@@ -1,4 +1,4 @@
-//! Reads `[[services]]`: programs of the user's that a test runs in the world.
+//! Parses `[[services]]`, which lists the custom programs that a test runs in the simulation.
 
 use crate::client::service::ServiceSetup;
 use crate::config::Variants;
@@ -13,9 +13,9 @@ pub(in crate::scenario) fn services(root: &ReadTable<'_>, scope: &NamesInScope, 
     let mut all = Vec::new();
     for table in root.tables("services", &SERVICE)? {
         let name = table.need("id").text()?.to_owned();
-        let process = scope.process_named(&name).expect("the scope has every client");
+        let process = scope.process_named(&name).expect("the scope contains every client");
         let start = table.or("start", Instant::ZERO, |item| scope.moment(item))?;
-        // `security` reads it. Reading the key marks it as used, see `ReadTable::close`.
+        // `security` parses this key. It is read here only to mark it as read (see `ReadTable::close`).
         table.get("user");
         table.close();
         let setup = ServiceSetup { process, name, bootstrap: scope.broker_ids(), variants };

@@ -1,33 +1,33 @@
-//! Swarm testing (`swarm = true` in `[chaos]`): each seed leaves out some kinds of random faults, and some clients.
+//! Swarm testing (`swarm = true` in `[chaos]`), in which each seed omits some kinds of random faults and some clients.
 //!
-//! With all kinds at once the frequent ones hide what the others lead to: where brokers crash all the time no log grows long enough to
-//! lose much, and where links are cut no disk fails under load. Runs that miss some kinds come into more situations (Groce, Zhang, Eide,
-//! Chen and Regehr, "Swarm Testing", 2012).
+//! If every kind of fault is enabled, the frequent faults mask the effects of the others. For example, if brokers crash constantly,
+//! no log grows long enough to lose much data, and if links are constantly down, no disk fails under load. Runs that omit some
+//! kinds of fault reach a wider range of states (Groce, Zhang, Eide, Chen and Regehr, "Swarm Testing", 2012).
 //!
-//! Invariant: a client that is left out keeps its number, and with it the others keep their luck.
+//! Invariant: an omitted client keeps its number, so the random choices of the other clients do not change.
 
 use crate::scenario::parts::fault_model::ChaosKind;
 use crate::scenario::parts::model::{ConsumerSpec, Scenario};
 use crate::scenario::reader::vary::next;
 use crate::time::{Duration, Instant};
 
-/// Keeps this draw apart from that of `[[vary]]`, which begins with the seed itself.
+/// A constant that separates this random stream from the stream of `[[vary]]`, which starts from the unmodified seed.
 const STREAM: u64 = 0x5357_4152_4D00_0000;
-/// One run in so many has everything.
+/// On average, one run in this many omits nothing.
 const WHOLE: u64 = 8;
-/// One client in so many is left out.
+/// On average, one client in this many is omitted.
 const CLIENTS: u64 = 5;
 
-/// What a seed leaves out.
+/// The kinds of random faults and the clients that a seed omits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LeftOut {
     pub kinds: Vec<ChaosKind>,
-    /// The ids of producers and consumers, as their tables have them.
+    /// The table IDs of the omitted producers and consumers.
     pub clients: Vec<String>,
 }
 
 impl Scenario {
-    /// The kinds of random faults and the clients that a run with this seed does not have.
+    /// Returns the kinds of random faults and the clients that a run with `seed` omits.
     #[must_use]
     pub fn left_out(&self, seed: u64) -> LeftOut {
         let Some(chaos) = self.chaos.as_ref().filter(|_| self.is_swarm) else { return LeftOut::default() };
@@ -41,7 +41,7 @@ impl Scenario {
         let kept = usize::try_from(next(&mut state) % kinds.len().max(1) as u64).unwrap_or(0);
         let kept = kinds.get(kept).copied();
         kinds.retain(|kind| next(&mut state).is_multiple_of(2) && Some(*kind) != kept);
-        // The first of each stays: a run without any client proves nothing.
+        // Always keep the first producer and the first consumer, because a run without clients tests nothing.
         let producers = self.producers.iter().skip(1).map(|producer| producer.setup.name.clone());
         let mut consumers: Vec<_> = self.consumers.iter().map(table_of).collect();
         consumers.dedup();
@@ -49,7 +49,7 @@ impl Scenario {
         LeftOut { kinds, clients }
     }
 
-    /// The scenario without what the seed leaves out.
+    /// Removes the kinds of random faults and the clients that `seed` omits.
     pub(in crate::scenario) fn leave_out(&mut self, seed: u64) {
         let LeftOut { kinds, clients } = self.left_out(seed);
         self.is_swarm = false;
@@ -69,7 +69,7 @@ impl Scenario {
     }
 }
 
-/// The id of a consumer's table, which may stand for several.
+/// Returns the ID of a consumer's table, which may define several consumers.
 fn table_of(consumer: &ConsumerSpec) -> String {
     consumer.crew.clone().unwrap_or_else(|| consumer.setup.name.clone())
 }

@@ -1,4 +1,4 @@
-//! Reads the targets of faults: processes by name or by role.
+//! Parses fault targets, which select processes by name or by role.
 
 use crate::config::nearest;
 use crate::ids::ProcessId;
@@ -8,28 +8,28 @@ use crate::scenario::parts::fault_model::{Role, Target};
 use crate::scenario::reader::places::{place, within_cluster};
 use crate::scenario::reader::scope::NamesInScope;
 
-/// The roles with a partition as argument.
+/// The roles that take a partition as their argument.
 const OF_PARTITION: [&str; 3] = ["leader", "follower", "followers"];
-/// The roles without an argument.
+/// The roles that take no argument.
 const PLAIN: [(&str, Role); 3] =
     [("controller", Role::Controller), ("controllers", Role::Controllers), ("voters-but-leader", Role::VotersButLeader)];
-/// The roles with a group as argument.
+/// The roles that take a consumer group as their argument.
 const OF_GROUP: [&str; 3] = ["coordinator", "members", "owner"];
-const ROLES: &str = "roles are leader(…), follower(…), followers(…), controller, controllers, voters-but-leader, rack(…), \
-    region(…), coordinator(…), members(…) and owner(…)";
+const ROLES: &str = "the valid roles are leader(…), follower(…), followers(…), controller, controllers, voters-but-leader, \
+ rack(…), region(…), coordinator(…), members(…) and owner(…)";
 
-/// The targets that an action allows.
+/// The kinds of target that an action accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::scenario) enum AllowedTargets {
-    /// One process of any kind.
+    /// Exactly one process of any kind.
     One,
-    /// Servers, since clients have no disks.
+    /// Only servers, because clients have no disks.
     Server,
-    /// Servers and consumers, since producers have no controlled shutdown.
+    /// Servers and consumers, but not producers, which have no controlled shutdown.
     Closable,
-    /// A server by name, since one that is down has no role.
+    /// One server, selected by name because a stopped server has no role.
     Named,
-    /// Processes by name, since one that is down has no role.
+    /// Any processes, selected by name because a stopped process has no role.
     Down,
     /// Any processes.
     Any,
@@ -40,29 +40,29 @@ pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, want
     let target = match place(scope, item, text, wanted)? {
         Some(machines) if matches!(wanted, AllowedTargets::One | AllowedTargets::Named) => {
             let names: Vec<String> = machines.into_iter().map(|machine| scope.name_of(machine)).collect();
-            let wrong = item.bad(format!("`{}` must be one process, and `{text}` is a region", item.key));
-            return Err(wrong.help(format!("name one of {}", names.join(", "))));
+            let wrong = item.bad(format!("`{}` must be a single process, but `{text}` is a region", item.key));
+            return Err(wrong.help(format!("choose one of {}", names.join(", "))));
         }
         Some(machines) => return Ok(Target::Role(Role::Region(machines))),
         None => read(scope, item, within_cluster(scope, item, text)?)?,
     };
     let wrong = match (wanted, &target) {
         (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => {
-            Some((format!("`{text}` is a role, and a process that is down has none"), "name the process"))
+            Some((format!("`{text}` is a role, but a process that is down has no role"), "use the name of the process"))
         }
         (AllowedTargets::One, Target::Role(role)) if role.is_of_several() => {
-            Some((format!("`{}` must be one process, and `{text}` may be several", item.key), "`follower(…)` is one of them"))
+            Some((format!("`{}` must be a single process, but `{text}` may select several", item.key), "use a process name or a role that selects one process, such as `follower(…)`"))
         }
         (AllowedTargets::Server | AllowedTargets::Named, Target::Process(ProcessId::Client(_))) => {
-            Some((format!("`{text}` is a client and has no disk"), "`crash` is for every process"))
+            Some((format!("`{text}` is a client and has no disk"), "use `crash`, which works for any process"))
         }
         (AllowedTargets::Server, Target::Role(role)) if !role.is_of_servers() => {
-            Some((format!("`{text}` are clients and have no disk"), "`crash` is for every process"))
+            Some((format!("`{text}` selects clients, which have no disks"), "use `crash`, which works for any process"))
         }
         (AllowedTargets::Closable, Target::Process(client @ ProcessId::Client(_)))
             if !scope.clients.consumers.contains(client) && !scope.clients.services.contains(client) =>
         {
-            Some((format!("`{text}` is a producer and has no controlled shutdown"), "`crash` is for every process"))
+            Some((format!("`{text}` is a producer and has no controlled shutdown"), "use `crash`, which works for any process"))
         }
         (
             AllowedTargets::One
@@ -83,7 +83,7 @@ pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, want
 pub(in crate::scenario) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted: AllowedTargets) -> Read<Vec<Target>> {
     let items = if item.text().is_ok() { vec![item.clone()] } else { item.items()? };
     if items.is_empty() {
-        return Err(item.bad(format!("a side of `{}` is empty", item.key)));
+        return Err(item.bad(format!("`{}` contains an empty list of targets", item.key)));
     }
     let mut targets = Vec::new();
     for item in items {
@@ -96,7 +96,7 @@ pub(in crate::scenario) fn side(scope: &NamesInScope, item: &KeyItem<'_>, wanted
     Ok(targets)
 }
 
-/// The targets in the text of a fault.
+/// Formats the targets for a fault's description.
 pub(in crate::scenario) fn side_text(item: &KeyItem<'_>) -> Read<String> {
     if item.text().is_ok() {
         return Ok(item.written().to_owned());
@@ -106,11 +106,11 @@ pub(in crate::scenario) fn side_text(item: &KeyItem<'_>) -> Read<String> {
 }
 
 fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
-    // No process has the name of a role, see `client_names::RESERVED`.
+    // A process cannot have the name of a role (see `client_names::RESERVED`).
     if let Some(process) = scope.process_named(text) {
         return Ok(Target::Process(process));
     }
-    // No client has this name, see `ClientNames::read`.
+    // A table's ID cannot also be the name of a client (see `ClientNames::read`).
     if let Some(crew) = scope.clients_of_table(text) {
         return Ok(Target::Role(Role::Clients(crew.to_vec())));
     }
@@ -119,12 +119,12 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
     }
     let Some((role, rest)) = text.split_once('(') else {
         if OF_PARTITION.contains(&text) {
-            return Err(item.bad(format!("`{text}` is a role of a partition")).help(format!("write `{text}(orders-0)`")));
+            return Err(item.bad(format!("the role `{text}` requires a partition")).help(format!("use a target such as `{text}(orders-0)`")));
         }
         if let Some(place) = nearest(text, scope.geography.places()) {
-            return Err(item.bad(format!("there is no process or region `{text}`")).help(format!("did you mean `{place}`?")));
+            return Err(item.bad(format!("unknown process or region `{text}`")).help(format!("did you mean `{place}`?")));
         }
-        return Err(item.bad(format!("there is no process `{text}`")).help(scope.known_processes(text)));
+        return Err(item.bad(format!("unknown process `{text}`")).help(scope.known_processes(text)));
     };
     let Some(inner) = rest.strip_suffix(')') else {
         let example = match role {
@@ -134,7 +134,7 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
             role if OF_GROUP.contains(&role) => format!("{role}(g1)"),
             role => format!("{role}(orders-0)"),
         };
-        return Err(item.bad(format!("`{text}` has no closing parenthesis")).help(format!("write `{example}`")));
+        return Err(item.bad(format!("`{text}` has no closing parenthesis")).help(format!("use a target such as `{example}`")));
     };
     if role == "rack" {
         return rack(scope, item, inner);
@@ -143,7 +143,7 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
         return of_group(scope, item, role, inner);
     }
     if !OF_PARTITION.contains(&role) {
-        let wrong = item.bad(format!("there is no role `{role}`"));
+        let wrong = item.bad(format!("unknown role `{role}`"));
         let meant =
             nearest(role, OF_PARTITION.into_iter().chain(OF_GROUP)).map(|meant| format!("did you mean `{meant}({inner})`?"));
         return Err(wrong.help(meant.unwrap_or_else(|| ROLES.to_owned())));
@@ -156,11 +156,11 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
     }))
 }
 
-/// `coordinator(g1)`, `members(g1)`, `owner(g1 orders-0)`.
+/// Parses a group role such as `coordinator(g1)`, `members(g1)` or `owner(g1 orders-0)`.
 fn of_group(scope: &NamesInScope, item: &KeyItem<'_>, role: &str, inner: &str) -> Read<Target> {
     if role == "owner" {
         let Some((group, partition)) = inner.split_once([' ', ',']) else {
-            return Err(item.bad("`owner(…)` takes a group and a partition").help("write `owner(g1 orders-0)`"));
+            return Err(item.bad("`owner(…)` takes a group and a partition").help("use a target such as `owner(g1 orders-0)`"));
         };
         let group = scope.group_in(item, group)?;
         let (topic, partition) = scope.partition_in(item, partition.trim())?;
@@ -170,7 +170,7 @@ fn of_group(scope: &NamesInScope, item: &KeyItem<'_>, role: &str, inner: &str) -
     if role == "coordinator" {
         return Ok(Target::Role(Role::Coordinator(group)));
     }
-    // All consumers with this group in the scenario, whether they have joined or not.
+    // The role selects every consumer that is configured with the group, even if it has not joined.
     let members = scope.members(&group).unwrap_or_default().to_vec();
     Ok(Target::Role(Role::Clients(members)))
 }
@@ -179,10 +179,10 @@ fn rack(scope: &NamesInScope, item: &KeyItem<'_>, name: &str) -> Read<Target> {
     if scope.racks.iter().any(|rack| rack == name) {
         return Ok(Target::Role(Role::Rack(name.to_owned())));
     }
-    let wrong = item.bad(format!("there is no rack `{name}`"));
+    let wrong = item.bad(format!("unknown rack `{name}`"));
     Err(if scope.racks.is_empty() {
-        wrong.help("[cluster] names the brokers' racks: racks = [\"A\", \"B\", \"C\"]")
+        wrong.help("define the brokers' racks in [cluster], as in racks = [\"A\", \"B\", \"C\"]")
     } else {
-        wrong.help(format!("there are {}", scope.racks.join(", ")))
+        wrong.help(format!("the racks are {}", scope.racks.join(", ")))
     })
 }

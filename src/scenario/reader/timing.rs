@@ -1,4 +1,4 @@
-//! Reads `[network]`, `[disk]` and `[[clocks]]`: the latencies of messages and disk calls, and clocks that are wrong.
+//! Parses `[network]`, `[disk]` and `[[clocks]]`, which configure network latency, disk latency and clock skew.
 
 use crate::choice::Odds;
 use crate::scenario::error::Read;
@@ -9,12 +9,12 @@ use crate::scenario::parts::model::{ClockSpec, DiskSpec, NetworkSpec};
 use crate::scenario::reader::scope::NamesInScope;
 use crate::time::Duration;
 
-/// A latency in µs.
+/// A latency range in microseconds.
 #[derive(Clone, Copy)]
 struct Latency {
     low: u64,
     high: u64,
-    /// The one with `luck = "none"`.
+    /// The latency with `randomness = "none"`.
     quiet: u64,
 }
 
@@ -32,7 +32,7 @@ impl Latency {
 pub(in crate::scenario) fn network(root: &ReadTable<'_>, scope: &NamesInScope) -> Read<NetworkSpec> {
     let Some(item) = root.get("network") else { return Ok(NetworkSpec { latency: Latency::MESSAGE.odds(), between: Vec::new() }) };
     let table = item.table(&NETWORK)?;
-    // With a latency of zero two processes could exchange messages for ever without any simulated time.
+    // With zero latency, two processes could exchange messages forever without advancing simulated time.
     let latency = odds_of(&table, "latency", "latency-quiet", Latency::MESSAGE, 1)?;
     let mut between: Vec<(String, String, Odds)> = Vec::new();
     for table in table.tables("between", &BETWEEN)? {
@@ -41,17 +41,17 @@ pub(in crate::scenario) fn network(root: &ReadTable<'_>, scope: &NamesInScope) -
         let [one, other] = &racks[..] else { return Err(item.bad("`racks` must be a list of two racks")) };
         for rack in [one, other] {
             if !scope.racks.iter().any(|known| known == rack.written()) {
-                let wrong = rack.bad(format!("there is no rack `{}`", rack.written()));
-                return Err(wrong.help("[cluster] names the brokers' racks: racks = [\"A\", \"B\", \"C\"]"));
+                let wrong = rack.bad(format!("unknown rack `{}`", rack.written()));
+                return Err(wrong.help("define the brokers' racks in [cluster], as in racks = [\"A\", \"B\", \"C\"]"));
             }
         }
         let (one, other) = (one.written().to_owned(), other.written().to_owned());
         let is_same = |(a, b, _): &(String, String, Odds)| (*a == one && *b == other) || (*a == other && *b == one);
-        // A pair applies in both directions, so the order of its racks makes no difference.
+        // An entry applies in both directions, so the order of its racks does not matter.
         if between.iter().any(is_same) {
-            return Err(item.bad(format!("`between` has {one} and {other} twice")));
+            return Err(item.bad(format!("`between` contains two entries for {one} and {other}")));
         }
-        // The quiet latency of a pair is its shortest one, unless the table has another.
+        // Without `latency-quiet`, a pair of racks uses its minimum latency.
         let low = pair(&table.need("latency"))?.0.0;
         let latency = odds_of(&table, "latency", "latency-quiet", Latency { low, high: low, quiet: low }, 1)?;
         table.close();
@@ -75,7 +75,7 @@ pub(in crate::scenario) fn disk(root: &ReadTable<'_>) -> Read<DiskSpec> {
     Ok(latencies)
 }
 
-/// Reads the range of a latency and the value with `luck = "none"`, which must be in that range.
+/// Parses a latency range and the fixed latency for `randomness = "none"`, which must lie within that range.
 fn odds_of(table: &ReadTable<'_>, key: &str, quiet_key: &str, default: Latency, least: u64) -> Read<Odds> {
     let Latency { mut low, mut high, quiet } = default;
     if let Some(item) = table.get(key) {
@@ -94,12 +94,12 @@ fn odds_of(table: &ReadTable<'_>, key: &str, quiet_key: &str, default: Latency, 
     Ok(Odds::Range { low, high, quiet })
 }
 
-/// Reads a list of two times, the shorter first.
+/// Parses a list of two times in ascending order.
 pub(in crate::scenario) fn pair(item: &crate::scenario::format::document::KeyItem<'_>) -> Read<(Duration, Duration)> {
     let times: Vec<Duration> = item.items()?.iter().map(crate::scenario::format::document::KeyItem::time).collect::<Read<_>>()?;
     match times[..] {
         [low, high] if low <= high => Ok((low, high)),
-        [_, _] => Err(item.bad(format!("the first time of `{}` must not be longer than the second", item.key))),
+        [_, _] => Err(item.bad(format!("the first value of `{}` must not be greater than the second", item.key))),
         _ => Err(item.bad(format!("`{}` must be a list of two times", item.key))),
     }
 }
@@ -115,7 +115,7 @@ pub(in crate::scenario) fn clocks(root: &ReadTable<'_>, scope: &NamesInScope) ->
         let offset_us = table.or("offset", 0, crate::scenario::format::document::KeyItem::shift)?;
         let drift_ppm = table.or("drift-ppm", 0, |item| item.number(-DRIFT_MAX, DRIFT_MAX))?;
         if !table.has("offset") && !table.has("drift-ppm") {
-            return Err(table.bad("a clock needs `offset`, `drift-ppm` or both"));
+            return Err(table.bad("a [[clocks]] entry requires `offset`, `drift-ppm` or both"));
         }
         table.close();
         clocks.push(ClockSpec { process, offset_us, drift_ppm });

@@ -1,4 +1,4 @@
-//! Reads `[[topics]]` and the new topics of `[[admin]]`.
+//! Parses `[[topics]]` and the topics that `[[admin]]` creates.
 
 use crate::config::{BrokerConfig, Owner, Profile, TopicConfig};
 use crate::event::OFFSETS_TOPIC;
@@ -15,10 +15,10 @@ use crate::scenario::parts::model::Cluster;
 const SETTABLE: Settable =
     Settable { word: "topic", spec: &TOPIC, own: &["partitions", "replication-factor"], within: None, kafkas: &[] };
 
-/// The limit of Kafka.
+/// Kafka's limit on the length of a topic name.
 const NAME_MAX: usize = 249;
 
-/// Adds the keys without effect to `no_effect`.
+/// Parses `[[topics]]`, and appends the configuration keys that have no effect to `no_effect`.
 pub(in crate::scenario) fn topics(
     root: &ReadTable<'_>,
     cluster: &Cluster,
@@ -30,7 +30,7 @@ pub(in crate::scenario) fn topics(
         let item = table.need("name");
         let name = topic_name(&item, item.text()?)?;
         if topics.iter().any(|topic| topic.name == name) {
-            return Err(item.bad(format!("there are two topics named `{name}`")));
+            return Err(item.bad(format!("duplicate topic name `{name}`")));
         }
         topics.push(topic(&table, name, cluster, settings, no_effect)?);
         table.close();
@@ -67,20 +67,20 @@ fn topic(
     Ok(topic)
 }
 
-/// Errors: a key is there and contradicts the `assignment`.
+/// Returns an error if `key` is set and contradicts `assignment`.
 fn agree(over: &TableOverlay<'_, '_>, key: &str, value: u32, assigned: u32) -> Read<()> {
-    let wrong = |item: &KeyItem<'_>| item.bad(format!("`{key}` is {value}, but by `assignment` it is {assigned}"));
+    let wrong = |item: &KeyItem<'_>| item.bad(format!("`{key}` is {value}, but `assignment` implies {assigned}"));
     over.get(key, |item| if value == assigned { Ok(()) } else { Err(wrong(item)) }).map(|_| ())
 }
 
-/// The modelled keys of a topic, each with its last value.
+/// Returns the modeled configuration keys of a topic, each with its last value.
 fn topic_config(
     name: &str,
     item: Option<&KeyItem<'_>>,
     settings: Vec<Given<'_>>,
     no_effect: &mut Vec<String>,
 ) -> Read<Vec<(String, String)>> {
-    // Only checks the values. What a topic does not set follows the defaults of the brokers.
+    // This configuration is used only for validation. Keys that the topic does not set use the brokers' defaults.
     let mut check = TopicConfig::of(Profile::Kafka);
     let mut config: Vec<(String, String)> = Vec::new();
     let set = |key: &str, value: &str| {
@@ -97,19 +97,19 @@ fn topic_config(
 
 fn replication_factor(item: &KeyItem<'_>, cluster: &Cluster) -> Read<u16> {
     let factor = item.number(1, i64::from(BrokerSet::MAX))?;
-    // The cluster would refuse the topic (INVALID_REPLICATION_FACTOR), and its clients would wait for it in vain.
+    // The cluster would reject the topic with INVALID_REPLICATION_FACTOR, and its clients would wait for it forever.
     if factor <= cluster.brokers { Ok(factor) } else { Err(too_many_replicas(item, u64::from(factor), cluster)) }
 }
 
 fn too_many_replicas(item: &KeyItem<'_>, factor: u64, cluster: &Cluster) -> ScenarioError {
-    let wrong = item.bad(format!("{factor} replicas need {factor} brokers, but there {}", brokers(cluster)));
-    wrong.help("a broker has at most one replica of a partition")
+    let wrong = item.bad(format!("a replication factor of {factor} requires {factor} brokers, but there {}", brokers(cluster)));
+    wrong.help("a broker can host at most one replica of each partition")
 }
 
 fn brokers(cluster: &Cluster) -> String {
     match cluster.brokers {
-        1 => "is 1".to_owned(),
-        count => format!("are {count}"),
+        1 => "is only 1 broker".to_owned(),
+        count => format!("are only {count} brokers"),
     }
 }
 
@@ -120,7 +120,7 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
         for member in list.items()? {
             let broker = BrokerId(member.number(1, i64::from(BrokerSet::MAX))?);
             if broker.0 > cluster.brokers {
-                return Err(member.bad(format!("there is no broker {}: there {}", broker.0, brokers(cluster))));
+                return Err(member.bad(format!("broker {} does not exist: there {}", broker.0, brokers(cluster))));
             }
             if replicas.contains(&broker) {
                 return Err(member.bad(format!("broker {} is listed twice for one partition", broker.0)));
@@ -130,31 +130,33 @@ fn assignment(item: &KeyItem<'_>, cluster: &Cluster) -> Read<Vec<Vec<BrokerId>>>
         if replicas.is_empty() {
             return Err(list.bad("a partition needs at least one replica"));
         }
-        // Kafka refuses this as INVALID_REPLICA_ASSIGNMENT.
+        // Kafka rejects such an assignment with INVALID_REPLICA_ASSIGNMENT.
         if partitions.first().is_some_and(|first| first.len() != replicas.len()) {
-            return Err(list.bad("all partitions of a topic have the same number of replicas"));
+            return Err(list.bad("all partitions of a topic must have the same number of replicas"));
         }
         partitions.push(replicas);
     }
     if partitions.is_empty() { Err(item.bad("`assignment` must not be empty")) } else { Ok(partitions) }
 }
 
-/// Checks the name of a topic as Kafka does.
+/// Validates a topic name using Kafka's rules.
 pub(in crate::scenario) fn topic_name(item: &KeyItem<'_>, name: &str) -> Read<String> {
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '.' | '_' | '-');
-    // Partitions are directories in Kafka, hence the characters, the length, and no `.` or `..` (`Topic.validate`).
+    // Kafka stores each partition in a directory, so it restricts the characters and the length, and forbids `.` and `..`
+    // (`Topic.validate`).
     if name.is_empty() || name == "." || name == ".." || name.len() > NAME_MAX || !name.chars().all(is_legal) {
         let wrong = item.bad(format!("`{name}` is not a valid topic name"));
-        return Err(wrong.help("write 1 to 249 of the characters a-z, A-Z, 0-9, `.`, `_` and `-`"));
+        return Err(wrong.help("a topic name consists of 1 to 249 characters from a-z, A-Z, 0-9, `.`, `_` and `-`"));
     }
     if name == "__cluster_metadata" {
-        return Err(item.bad("`__cluster_metadata` is the topic of the controllers"));
+        return Err(item.bad("`__cluster_metadata` is reserved for the metadata log"));
     }
     Ok(name.to_owned())
 }
 
-/// The topics that the brokers create when a client first uses them, with their partitions. A name that ends with a number is a
-/// partition, unless `[[topics]]` has a topic of that name. Without `auto.create.topics.enable` there are none.
+/// Returns the topics that the brokers create on first use, with their partition counts. The result is empty unless
+/// `auto.create.topics.enable` is set. A name that ends with a number is treated as a partition unless `[[topics]]` defines a topic
+/// with that name.
 pub(in crate::scenario) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic], cluster: &Cluster) -> Read<Vec<(String, u32)>> {
     if !cluster.config.auto_create_topics {
         return Ok(Vec::new());
@@ -176,12 +178,12 @@ pub(in crate::scenario) fn auto_created(root: &ReadTable<'_>, listed: &[NewTopic
     Ok(all.into_iter().map(sized).collect())
 }
 
-/// The number of partitions of a topic that the brokers create.
+/// Returns the partition count of an automatically created topic.
 pub(in crate::scenario) fn auto_created_partitions(topic: &str, config: &BrokerConfig) -> u32 {
     if topic == OFFSETS_TOPIC { config.offsets_topic_partitions } else { config.num_partitions }
 }
 
-/// The topic of a text such as `orders` or `orders-0`.
+/// Returns the topic name in a value such as `orders` or `orders-0`.
 fn named(item: &KeyItem<'_>, listed: &[NewTopic]) -> Read<String> {
     let text = item.text()?;
     let is_listed = listed.iter().any(|topic| topic.name == text);
@@ -190,7 +192,7 @@ fn named(item: &KeyItem<'_>, listed: &[NewTopic]) -> Read<String> {
     topic_name(item, topic)
 }
 
-/// The topic of a `create-topic` command.
+/// Parses the topic of a `create-topic` command.
 pub(in crate::scenario) fn created<'t>(
     item: &KeyItem<'_>,
     name: String,
@@ -201,11 +203,11 @@ pub(in crate::scenario) fn created<'t>(
     let mut check = TopicConfig::of(Profile::Kafka);
     for word in words {
         let Some((key, value)) = word.split_once('=') else {
-            return Err(item.bad(format!("`{word}` is not of the form KEY=VALUE")));
+            return Err(item.bad(format!("expected KEY=VALUE, but found `{word}`")));
         };
         let number = |most: i64| {
             let number = value.parse::<u16>().ok().filter(|number| (1..=most).contains(&i64::from(*number)));
-            number.ok_or_else(|| item.bad(format!("`{key}` must be a whole number from 1 to {most}, not `{value}`")))
+            number.ok_or_else(|| item.bad(format!("`{key}` must be an integer from 1 to {most}, not `{value}`")))
         };
         match key {
             "partitions" => topic.partitions = u32::from(number(PARTITIONS_MAX)?),

@@ -1,4 +1,4 @@
-//! Reads the event that a fault or a moment of a guide waits for: `after = "p1 ack 2"`, `"b2 leads orders-0"` and so on.
+//! Parses the event that triggers a fault or a guide stop, such as `after = "p1 ack 2"` or `after = "b2 leads orders-0"`.
 
 use crate::event::GroupState;
 use crate::ids::{BrokerId, BrokerSet, ProcessId};
@@ -7,11 +7,12 @@ use crate::scenario::format::document::KeyItem;
 use crate::scenario::parts::fault_model::{ClientAction, Trigger};
 use crate::scenario::reader::scope::NamesInScope;
 
-/// All forms, for the schema.
-pub(in crate::scenario) const FORMS: &str = "Right after this event: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \"c1 commit 2\", \
-    \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \"b2 leads orders-0\", \
-    \"isr of orders-0 is 1,2\", \"k2 leads the quorum\", \"b1 fenced\", \"b1 unfenced\"; \
-    of applications outside as well: \"100 records in orders\", \"group packers is Stable\".";
+/// The description of the supported triggers, for the schema.
+pub(in crate::scenario) const FORMS: &str = "The event that acts as the trigger, in one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \
+ \"c1 commit 2\", \"c1 assigned orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \
+ \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \"k2 leads the quorum\", \"b1 fenced\" or \"b1 \
+ unfenced\". The forms \"100 records in orders\" and \"group packers is Stable\" also work with external \
+ clients.";
 
 pub(in crate::scenario) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<Trigger> {
     let words: Vec<&str> = item.text()?.split_whitespace().collect();
@@ -26,17 +27,17 @@ pub(in crate::scenario) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> 
             Ok(Trigger::Given { consumer, topic, partition, is_revoked: verb == "revoked" })
         }
         [group, "stable"] => Ok(Trigger::GroupStable(scope.group_in(item, group)?)),
-        // The topic and the group may be those of an application, which no scenario lists.
+        // The topic or group may belong to an external client, so the scenario does not have to list it.
         [count, "records" | "record", "in", topic] => {
-            let wrong = || item.bad(format!("`{count}` is not a number of records: it is at least 1"));
+            let wrong = || item.bad(format!("invalid record count `{count}`: expected a positive integer"));
             let count = count.parse().ok().filter(|count| *count > 0).ok_or_else(wrong)?;
             Ok(Trigger::Records { topic: topic.to_owned(), count })
         }
         ["group", group, "is", state] => Ok(Trigger::GroupIs(group.to_owned(), group_state(item, state)?)),
         [group, "generation", number] => {
             let group = scope.group_in(item, group)?;
-            let wrong = || item.bad(format!("`{number}` is not a generation: the first is 1"));
-            // A new group is at 0, and its first rebalance makes that 1.
+            let wrong = || item.bad(format!("invalid generation `{number}`: generations start at 1"));
+            // A new group has generation 0, and its first rebalance increments the generation to 1.
             let epoch = number.parse::<i32>().ok().filter(|number| *number > 0).ok_or_else(wrong)?;
             Ok(Trigger::GroupEpoch { group, epoch })
         }
@@ -54,11 +55,12 @@ pub(in crate::scenario) fn trigger(item: &KeyItem<'_>, scope: &NamesInScope) -> 
             Ok(Trigger::Fenced { broker: broker(item, scope, name)?, is_fenced: word == "fenced" })
         }
         _ => {
-            let wrong = item.bad(format!("there is no event `{}`", item.written()));
+            let wrong = item.bad(format!("unknown trigger event `{}`", item.written()));
             Err(wrong.help(
-                "write \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \"c1 commit 2\", \"c1 assigned orders-0\", \
-                 \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \"b2 leads orders-0\", \"isr of orders-0 is 1,2\", \
-                 \"k2 leads the quorum\", \"b1 fenced\", \"b1 unfenced\", \"100 records in orders\" or \"group packers is Stable\"",
+                "use one of these forms: \"p1 ack 2\", \"c1 poll 3\", \"c1 processed 10\", \"c1 commit 2\", \"c1 assigned \
+                 orders-0\", \"c1 revoked orders-0\", \"g1 stable\", \"g1 generation 3\", \"b2 leads orders-0\", \"isr of \
+                 orders-0 is 1,2\", \"k2 leads the quorum\", \"b1 fenced\", \"b1 unfenced\", \"100 records in orders\" or \
+                 \"group packers is Stable\"",
             ))
         }
     }
@@ -76,7 +78,7 @@ fn group_state(item: &KeyItem<'_>, text: &str) -> Read<GroupState> {
     ];
     states.into_iter().find(|state| state.text().eq_ignore_ascii_case(text)).ok_or_else(|| {
         let known: Vec<&str> = states.iter().map(|state| state.text()).collect();
-        item.bad(format!("a group is never `{text}`")).help(format!("it is {}", known.join(", ")))
+        item.bad(format!("unknown group state `{text}`")).help(format!("expected one of {}", known.join(", ")))
     })
 }
 
@@ -85,14 +87,14 @@ fn ack(item: &KeyItem<'_>, scope: &NamesInScope, name: &str, count: &str) -> Rea
     if !scope.clients.producers.contains(&producer) {
         return Err(item.bad(format!("`{name}` is not a producer")));
     }
-    let nth = nth(item, count, "acknowledgement")?;
+    let nth = nth(item, count, "acknowledgment")?;
     Ok(Trigger::Done { client: producer, doing: ClientAction::Acknowledge, nth })
 }
 
 fn counted(item: &KeyItem<'_>, scope: &NamesInScope, name: &str, doing: ClientAction, count: &str) -> Read<Trigger> {
     let client = consumer(item, scope, name)?;
     let what = match doing {
-        ClientAction::Acknowledge => "acknowledgement",
+        ClientAction::Acknowledge => "acknowledgment",
         ClientAction::Poll => "poll",
         ClientAction::Process => "record",
         ClientAction::Commit => "commit",
@@ -102,7 +104,7 @@ fn counted(item: &KeyItem<'_>, scope: &NamesInScope, name: &str, doing: ClientAc
 
 fn nth(item: &KeyItem<'_>, count: &str, what: &str) -> Read<u32> {
     let nth = count.parse::<u32>().ok().filter(|count| *count > 0);
-    nth.ok_or_else(|| item.bad(format!("`{count}` is not a count: the first {what} is 1")))
+    nth.ok_or_else(|| item.bad(format!("invalid count `{count}`: {what}s are counted from 1")))
 }
 
 pub(in crate::scenario) fn consumer(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<ProcessId> {
@@ -125,9 +127,9 @@ fn isr(item: &KeyItem<'_>, scope: &NamesInScope, members: &str) -> Read<BrokerSe
         let broker = digits
             .parse()
             .map(BrokerId)
-            .map_err(|_| item.bad(format!("`{member}` is not a broker id")).help("write \"isr of orders-0 is 1,2\""))?;
+            .map_err(|_| item.bad(format!("`{member}` is not a broker ID")).help("use a trigger such as \"isr of orders-0 is 1,2\""))?;
         if !scope.broker_ids().contains(&broker) {
-            return Err(item.bad(format!("there is no broker {}", broker.0)).help(scope.known_processes(member)));
+            return Err(item.bad(format!("broker {} does not exist", broker.0)).help(scope.known_processes(member)));
         }
         isr = isr.with(broker);
     }
@@ -142,5 +144,5 @@ pub(in crate::scenario) fn broker(item: &KeyItem<'_>, scope: &NamesInScope, name
 }
 
 pub(in crate::scenario) fn process(item: &KeyItem<'_>, scope: &NamesInScope, name: &str) -> Read<ProcessId> {
-    scope.process_named(name).ok_or_else(|| item.bad(format!("there is no process `{name}`")).help(scope.known_processes(name)))
+    scope.process_named(name).ok_or_else(|| item.bad(format!("unknown process `{name}`")).help(scope.known_processes(name)))
 }

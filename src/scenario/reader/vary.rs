@@ -1,7 +1,8 @@
-//! Settings that are drawn for each seed (`[[vary]]`): many ordinary configurations from one file.
+//! Settings whose values are chosen randomly for each seed (`[[vary]]`), so that one file can test many common configurations.
 //!
-//! Invariant: the same text, settings and seed give the same draw, so a seed still repeats a run. A setting that the user gave is not
-//! drawn. The draw has a random stream of its own: what a run draws later does not depend on how many settings vary.
+//! Invariant: the same text, settings and seed always select the same values, so a seed still reproduces a run. A setting that the
+//! user specified is never randomized. The values come from a separate random stream, so a run's later random choices do not depend
+//! on how many settings vary.
 
 use std::borrow::Cow;
 
@@ -12,7 +13,7 @@ use crate::scenario::format::tables::VARY;
 use crate::scenario::parts::model::{Scenario, Vary};
 use crate::scenario::reader::read::read_drawn;
 
-/// The settings of `[[vary]]`, and each of their values as a setting, which the caller tries.
+/// Parses `[[vary]]`. Also returns each possible value as a setting, so that the caller can validate it.
 pub(in crate::scenario) fn vary<'a>(root: &ReadTable<'a>) -> Read<(Vec<Vary>, Vec<Given<'a>>)> {
     let (mut all, mut to_try) = (Vec::new(), Vec::new());
     for table in root.tables("vary", &VARY)? {
@@ -36,14 +37,14 @@ pub(in crate::scenario) fn vary<'a>(root: &ReadTable<'a>) -> Read<(Vec<Vary>, Ve
 }
 
 impl Scenario {
-    /// The settings that a run with this seed has from `[[vary]]`.
+    /// Returns the settings that `[[vary]]` selects for `seed`.
     #[must_use]
     pub fn draws(&self, seed: u64) -> Vec<(String, String)> {
         self.draw(seed).map_or_else(Vec::new, |(_, drawn)| drawn)
     }
 
-    /// The scenario as a run with this seed has it: with its [`Scenario::draws`], and without what is [`Scenario::left_out`]. Of values that exclude each other, such as `acks=0` and
-    /// an idempotence that is written out, the later one is left out.
+    /// Returns the scenario that a run with `seed` uses, after applying [`Scenario::draws`] and removing [`Scenario::left_out`]. If
+    /// two random settings conflict, such as `acks=0` and explicitly enabled idempotence, the later setting is skipped.
     #[must_use]
     pub fn drawn(&self, seed: u64) -> Cow<'_, Self> {
         let mut drawn = self.draw(seed).map_or(Cow::Borrowed(self), |(scenario, _)| Cow::Owned(scenario));
@@ -72,11 +73,12 @@ impl Scenario {
             }
         }
         let scenario = whole.or_else(|| read(&drawn))?;
-        // What was drawn is no setting of the user: the seed repeats it, and expectations are found by the user's settings.
+        // Random settings are not added to the user's settings. The seed reproduces them, and expectations are looked up by the
+        // user's settings only.
         Some((Self { settings: self.settings.clone(), functions: self.functions, vary: Vec::new(), ..scenario }, drawn))
     }
 
-    /// One value of each setting that the user has not given.
+    /// Selects one value for each setting that the user has not specified.
     fn pick(&self, seed: u64) -> Vec<(String, String)> {
         let is_given = |setting: &str| self.settings.iter().any(|(key, _)| key == setting);
         let mut state = seed;
@@ -90,7 +92,7 @@ impl Scenario {
     }
 }
 
-/// The next number of SplitMix64 (Steele, Lea and Flood, 2014).
+/// Returns the next value of the SplitMix64 generator (Steele, Lea and Flood, 2014).
 pub(super) fn next(state: &mut u64) -> u64 {
     *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
     let mixed = (*state ^ (*state >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);

@@ -64,6 +64,6 @@ mod tests {
     fn the_units_that_the_option_has_always_taken_are_those_of_scenarios() {
         assert_eq!(read("Fetch=2sec,times=3").as_deref(), Ok("Fetch=2000000us,times=3"));
         assert_eq!(read("Fetch=1m30s").as_deref(), Ok("Fetch=1m30s"));
-        assert!(read("Fetch=soon").is_err_and(|why| why.contains("a time like 2s")));
+        assert!(read("Fetch=soon").is_err_and(|why| why.contains("a time such as 2s")));
     }
 }
