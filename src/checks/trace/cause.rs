@@ -1,15 +1,14 @@
-//! The causes of events, step by step.
+//! Follows the chain of causes that led to an event.
 //!
-//! Invariant: every link goes to a strictly earlier step, so every chain ends.
-//!
-//! Called by: `explain`, the story, the verdict of a loss.
+//! Invariant: every cause has a strictly earlier step than its effect, so every chain terminates.
 
 use super::trace::event_at;
 use super::{refusals, trouble};
 use tribunal_model::event::{ControllerFact, Event, Fact, FaultFact, NetworkFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{ProcessId, Step};
 
-/// The cause of an event: for an arrival the sending, else the event that its turn (or its release) began with.
+/// Returns the direct cause of an event. For an event about a message in transit, the cause is the event that sent the message. For
+/// any other event, the cause is the event that triggered or resumed the work.
 #[must_use]
 pub fn cause_of(event: &Event) -> Option<Step> {
     let earlier = |step: Step| step.some().filter(|step| *step < event.step);
@@ -25,8 +24,8 @@ pub fn cause_of(event: &Event) -> Option<Step> {
     }
 }
 
-/// The event that explains another one better than the message that brought it: an election for a new leader, the fencing of the old
-/// leader for an election, and for a fencing what keeps the broker's heartbeats away.
+/// Returns an event that explains `event` better than its direct cause. A new leader is explained by its election, an election by
+/// the fencing of the old leader, and a fencing by the failure that blocked the broker's heartbeats.
 fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
     if let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = &event.fact {
         return what_held(events, *sent, event.step);
@@ -44,7 +43,7 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
             let process = ProcessId::Broker(*broker);
             let of_broker = |other: &&Event| match &other.fact {
                 Fact::Fault(FaultFact::LinkCut { from, .. }) => *from == process,
-                // Between it and the controller.
+                // Only a certificate error between the broker and the controller is relevant.
                 Fact::Network(NetworkFact::CertificateRefused { peer, .. }) => {
                     let ends = [other.process, *peer];
                     ends.contains(&process) && ends.contains(&event.process)
@@ -55,7 +54,7 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
                 }
                 _ => false,
             };
-            // A broker that runs and is connected again was late for another reason.
+            // If the broker has since restarted or resumed, its heartbeat was late for some other reason.
             earlier()
                 .find(of_broker)
                 .filter(|last| !matches!(last.fact, Fact::World(WorldFact::ProcessStarted { .. } | WorldFact::ProcessResumed {})))
@@ -65,16 +64,17 @@ fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
     found.map(|reason| reason.step)
 }
 
-/// Why a message arrived late: it was lost, or waited behind one that was.
+/// Returns the event that delayed a message, if the message was lost in transit or queued behind a lost message.
 fn what_held(events: &[Event], sent: Step, arrived: Step) -> Option<Step> {
     let [from, to] = [sent, arrived].map(|step| usize::try_from(step.0).unwrap_or(usize::MAX));
     let is_held =
         |event: &&Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageHeld { sent: held, .. }) if *held == sent);
-    // The last time counts: it may have been lost again.
+    // Use the last such event, because the message may have been lost more than once.
     events.get(from..to)?.iter().rev().find(is_held).map(|event| event.step)
 }
 
-/// The chain of causes of a step, the step itself first, the beginning last. Empty when there is no such step.
+/// Returns the chain of causes for a step, starting with the step itself and ending with the root cause. The chain is empty if the
+/// step does not exist.
 #[must_use]
 pub fn why(events: &[Event], step: Step) -> Vec<Step> {
     let mut chain = Vec::new();
@@ -89,7 +89,7 @@ pub fn why(events: &[Event], step: Step) -> Vec<Step> {
     chain
 }
 
-/// Every event whose cause is this step, in order.
+/// Returns every event that was directly caused by `step`, in order.
 pub fn effects_of(events: &[Event], step: Step) -> impl Iterator<Item = &Event> {
     let from = usize::try_from(step.0).unwrap_or(usize::MAX).saturating_add(1).min(events.len());
     let later = events.get(from..).unwrap_or(&[]);

@@ -1,21 +1,20 @@
-//! The view at any step of a run, forwards and backwards. Going back loads a checkpoint and replays the few events after it.
+//! Provides the [`View`] at any step of a run, so that a user can move forward and backward. Moving backward loads a checkpoint and
+//! replays the events after it.
 //!
-//! Invariant: `view_at(k)` equals the fold of the events up to and including `k`.
-//!
-//! Called by: the screen, once per key.
+//! Invariant: `view_at(k)` equals the result of applying all events up to and including step `k`.
 
 use super::trace::event_at;
 use super::view::View;
 use tribunal_model::event::Event;
 use tribunal_model::ids::Step;
 
-/// The least distance between two checkpoints.
+/// The minimum number of events between two checkpoints.
 const CHECKPOINT_EVENTS: usize = 1_000;
 
-/// The most checkpoints kept: a longer run has them farther apart.
+/// The maximum number of checkpoints. A longer run spaces its checkpoints further apart.
 const CHECKPOINTS: usize = 256;
 
-/// Checkpoints of the view along a run.
+/// Periodic checkpoints of the [`View`] over a run.
 #[derive(Clone, Debug)]
 pub struct Course {
     every: usize,
@@ -23,7 +22,7 @@ pub struct Course {
 }
 
 impl Course {
-    /// Folds the whole run once.
+    /// Builds the checkpoints by applying every event once.
     #[must_use]
     pub fn of(events: &[Event]) -> Self {
         let every = CHECKPOINT_EVENTS.max(events.len().div_ceil(CHECKPOINTS));
@@ -38,13 +37,13 @@ impl Course {
         Self { every, checkpoints }
     }
 
-    /// Views at even distances along the run, the first at its beginning.
+    /// Returns the checkpoints, which are evenly spaced and start at the beginning of the run.
     #[must_use]
     pub fn checkpoints(&self) -> &[View] {
         &self.checkpoints
     }
 
-    /// The view after the event at a step; after the last one when there is no such step.
+    /// Returns the view after the event at `step`, or after the last event if `step` is past the end.
     #[must_use]
     pub fn view_at(&self, events: &[Event], step: Step) -> View {
         let end = usize::try_from(step.0).unwrap_or(usize::MAX).saturating_add(1).min(events.len());
@@ -56,7 +55,8 @@ impl Course {
         view
     }
 
-    /// The view at a step, continued from an earlier view when that is nearer than a checkpoint.
+    /// Returns the view at `step`. If `from` is an earlier view that is close to `step`, replay continues from there instead of
+    /// from a checkpoint.
     #[must_use]
     pub fn view_from(&self, events: &[Event], from: &View, step: Step) -> View {
         match from.step() {

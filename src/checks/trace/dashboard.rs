@@ -1,6 +1,4 @@
-//! The metrics of the whole cluster at one step, as a dashboard adds them up: what an operator would have seen at that moment.
-//!
-//! Called by: the Cluster view.
+//! Aggregates cluster-wide metrics at one step, as an operator's monitoring dashboard would have shown them.
 
 use std::collections::BTreeSet;
 
@@ -12,13 +10,14 @@ use tribunal_model::event::{Event, Fact, NetworkFact, ReplicaFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Duration;
 
-/// The rates and times of requests are those of this time before the step.
+/// The length of the window before a step over which request rates and latencies are measured.
 pub const WINDOW: Duration = Duration::from_secs(1);
 
-/// No more events than these are read for a window: a step in a long run stays fast. The rate is then that of a shorter time.
+/// The maximum number of events to scan for one window, which keeps stepping through a long run fast. If the limit is reached,
+/// rates are measured over a shorter period.
 const WINDOW_EVENTS: usize = 20_000;
 
-/// The gauges that are always there, also while no process reports them.
+/// The gauges that are always shown, even when no process reports them.
 const GAUGES: [&str; 6] = [
     "UnderReplicatedPartitions",
     "UnderMinIsrPartitionCount",
@@ -28,11 +27,11 @@ const GAUGES: [&str; 6] = [
     "records-lag-max",
 ];
 
-/// What the run is searched for once, so that a step can be read quickly.
+/// An index that is built once per run so that the metrics at any step can be computed quickly.
 #[derive(Clone, Debug, Default)]
 pub struct Dashboard {
     min_insync: MinInsync,
-    /// The consumers with `isolation.level=read_committed`, as far as the scenario is known.
+    /// The consumers that use `isolation.level=read_committed`. The set is empty if the scenario is not known.
     pub read_committed: BTreeSet<ProcessId>,
     shrinks: Vec<Step>,
     expands: Vec<Step>,
@@ -41,7 +40,7 @@ pub struct Dashboard {
 /// A metric with its value at a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reading {
-    /// The last part of its name: `UnderReplicatedPartitions`, `TotalTimeMs Produce 99th`.
+    /// The last part of the metric's name, such as `UnderReplicatedPartitions` or `TotalTimeMs Produce 99th`.
     pub name: String,
     pub value: Value,
 }
@@ -64,8 +63,8 @@ impl Dashboard {
         dashboard
     }
 
-    /// The metrics at the step of a view. The gauges are sums over all processes that run, except for the largest lag; the numbers of
-    /// ISR changes are those since the start of the run.
+    /// Returns the metrics at a view's step. Gauges are summed over all running processes, except for consumer lag, which is a
+    /// maximum. ISR changes are counted from the start of the run.
     #[must_use]
     pub fn at(&self, events: &[Event], view: &View) -> Vec<Reading> {
         let mut sums: SortedMap<&str, u64> = GAUGES.into_iter().map(|name| (name, 0)).collect();
@@ -87,7 +86,8 @@ impl Dashboard {
     }
 }
 
-/// The number of requests per second, and their 99th percentile from arrival to answer, of the clients' requests with records.
+/// Returns the request rate and the 99th percentile latency, from arrival to response, for produce requests and consumer fetch
+/// requests.
 fn requests(events: &[Event], view: &View) -> Vec<Reading> {
     let end = view.step().and_then(|step| usize::try_from(step.0).ok()).map_or(0, |step| step + 1).min(events.len());
     let past = events.get(end.saturating_sub(WINDOW_EVENTS)..end).unwrap_or(&[]);
@@ -106,7 +106,7 @@ fn requests(events: &[Event], view: &View) -> Vec<Reading> {
     for request in ["Produce", "FetchConsumer"] {
         let mut times = times.remove(request).unwrap_or_default();
         times.sort_unstable();
-        // The whole window counts, unless it was cut short.
+        // Measure over the whole window unless the event limit was reached.
         let span = if past.len() < WINDOW_EVENTS { WINDOW } else { covered };
         let rate = (times.len() as u64).saturating_mul(Duration::from_secs(1).0) / span.0;
         readings.push(Reading { name: format!("RequestsPerSec {request}"), value: Value::Count(rate) });

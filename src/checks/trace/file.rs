@@ -1,8 +1,9 @@
-//! Trace files: what `--trace` writes and `watch`, `explain`, `check` and `diff` read.
+//! Reads and writes trace files. The `--trace` option writes a trace file, and `watch`, `explain`, `check` and `diff` read one.
 //!
-//! The body of the file ([`sealed`]): source lines, then events with the index of their line.
+//! The file's body (see [`sealed`]) contains a table of source locations, followed by the events, each with an index into that
+//! table.
 //!
-//! Invariant: reading never panics, whatever the bytes.
+//! Invariant: reading never panics, regardless of the file's contents.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -21,65 +22,69 @@ use tribunal_model::event::Event;
 use tribunal_model::event::canonical::Field;
 
 pub(super) const KIND: Kind = Kind { magic: b"TRIBUNAL", format: FORMAT };
-/// The first bytes of what gzip has packed.
+/// The magic number of a gzip file.
 const PACKED: &[u8] = &[0x1f, 0x8b];
-/// The longest trace that is unpacked: a small file can hold any number of equal bytes.
+/// The maximum size of a decompressed trace. The limit is needed because a small compressed file can expand enormously.
 const UNPACKED_MAX: u64 = 1 << 30;
 
-/// Why a trace cannot be read or written.
+/// An error that occurs while reading or writing a trace.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum TraceError {
     /// The file cannot be read.
-    #[error("{path}: cannot be read: {why}")]
+    #[error("{path}: cannot read the file: {why}")]
     Unreadable {
         path: String,
-        /// The error of the operating system.
+        /// The operating system's error message.
         why: String,
     },
-    /// The file does not begin as a trace does.
-    #[error("{path}: not a trace: it does not begin with `TRIBUNAL`")]
+    /// The file does not start with the trace magic number.
+    #[error("{path}: not a trace file (expected the file to start with `TRIBUNAL`)")]
     NotATrace { path: String },
-    /// The file is a trace of another format.
+    /// The trace uses an unsupported format version.
     #[error(
-        "{path}: a trace of format {format}, written by tribunal {written_by}; this is tribunal {PROGRAM}, which reads format {FORMAT}"
+        "{path}: the trace uses format {format} and was written by tribunal {written_by}, but this is tribunal \
+         {PROGRAM}, which reads format {FORMAT}"
     )]
     OtherFormat { path: String, format: u32, written_by: String },
-    /// The file ends before the trace does.
-    #[error("{path}: truncated: {has} bytes of {wants}")]
+    /// The file is shorter than its header specifies.
+    #[error("{path}: the file is truncated (found {has} bytes, expected {wants})")]
     Truncated {
         path: String,
-        /// Its length in bytes.
+        /// The actual length in bytes.
         has: u64,
         /// The expected length in bytes.
         wants: u64,
     },
-    /// The trace has no end: the run was not recorded to its end.
-    #[error("{path}: truncated: after {events} events there is no RunEnded")]
+    /// The trace has no `RunEnded` event, because recording stopped before the run ended.
+    #[error("{path}: the trace is truncated (it stops after {events} events without a RunEnded event)")]
     Unfinished {
         path: String,
-        /// The number of events in it.
+        /// The number of events in the trace.
         events: usize,
     },
-    /// The checksum or the encoding is wrong.
-    #[error("{path}: damaged: {why}")]
+    /// The checksum does not match, or the encoding is invalid.
+    #[error("{path}: the file is damaged: {why}")]
     Damaged { path: String, why: String },
-    /// The file cannot be written; no part of it was left behind.
-    #[error("{path}: cannot be written: {why}")]
+    /// The file cannot be written. No partial file is left behind.
+    #[error("{path}: cannot write the file: {why}")]
     Unwritable {
         path: String,
-        /// The error of the operating system.
+        /// The operating system's error message.
         why: String,
     },
 }
 
 impl Trace {
-    /// Writes the trace, first under a temporary name. For a link its target is written. Anything but a plain file (a device, a
-    /// pipe) is refused, since a rename would put a file in its place. Errors: [`TraceError::Unwritable`].
+    /// Writes the trace to a temporary file and then renames the file to `path`. If `path` is a symbolic link, the link's target is
+    /// written.
+    ///
+    /// Returns [`TraceError::Unwritable`] if writing fails, or if `path` is a device, a pipe or another special file that the
+    /// rename would replace.
     pub fn write(&self, path: &Path) -> Result<(), TraceError> {
         self.write_to(path).map_err(|why| unwritable(path, &why))
     }
 
-    /// Reads a trace, also one packed by gzip. Errors: any [`TraceError`] but `Unwritable`.
+    /// Reads a trace file, which may be compressed with gzip. Returns any [`TraceError`] except `Unwritable` on failure.
     pub fn read(path: &Path) -> Result<Self, TraceError> {
         let shown = path.display().to_string();
         let mut bytes = Vec::new();
@@ -89,7 +94,7 @@ impl Trace {
         Self::from_file_bytes(&bytes, &shown)
     }
 
-    /// As [`Trace::from_bytes`], but they may be packed by gzip. Errors: as [`Trace::read`].
+    /// Like [`Trace::from_bytes`], but also accepts gzip-compressed bytes. Returns the same errors as [`Trace::read`].
     pub fn from_file_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
         if !bytes.starts_with(PACKED) {
             return Self::from_bytes(bytes, path);
@@ -98,7 +103,7 @@ impl Trace {
         Self::from_bytes(&bytes, path)
     }
 
-    /// Reads a trace from the bytes of a file called `path`. Errors: as [`Trace::read`].
+    /// Decodes a trace from bytes, using `path` in error messages. Returns the same errors as [`Trace::read`].
     pub fn from_bytes(bytes: &[u8], path: &str) -> Result<Self, TraceError> {
         let damaged = |why: String| TraceError::Damaged { path: path.to_owned(), why };
         let (written_by, body) = sealed::body(bytes, KIND).map_err(|error| match error {
@@ -120,7 +125,7 @@ impl Trace {
         for (event, source) in self.events.iter().zip(self.source_of.iter().chain(std::iter::repeat(&u16::MAX))) {
             event.put(&mut bytes);
             source.put(&mut bytes);
-            // A long run is written in pieces, not copied as a whole into memory.
+            // Write in chunks so that a long run is never copied into memory all at once.
             if bytes.len() >= 1 << 16 {
                 file.write(&bytes)?;
                 bytes.clear();
@@ -130,7 +135,8 @@ impl Trace {
         file.finish()
     }
 
-    /// Reads the part between head and checksum. Errors: the number of the first bad event, and what is wrong with it.
+    /// Decodes the body, which lies between the header and the checksum. An error contains the index of the first invalid event and
+    /// the reason.
     fn from_body(mut body: &[u8], written_by: String) -> Result<Self, (usize, StorageError)> {
         let head = |fault: StorageError| (0, fault);
         let table: Vec<(String, u32)> = Vec::take(&mut body).map_err(head)?;
@@ -143,10 +149,11 @@ impl Trace {
             let before = body;
             let event = Event::take(&mut body).map_err(|fault| (at, fault))?;
             let used = before.len() - body.len();
-            // Without the source line that follows: the hash must not depend on the build that recorded the run.
+            // Exclude the source location that follows the event, because the hash must not depend on the build that recorded the
+            // run.
             hasher.update(before.get(..used).unwrap_or_default());
             if u64::from(event.step.0) != index {
-                let why = format!("it says step {}", event.step.0);
+                let why = format!("the event is labeled as step {}", event.step.0);
                 return Err((at, StorageError::Corrupt { what: "step", why }));
             }
             events.push(event);
@@ -158,25 +165,25 @@ impl Trace {
         if !body.is_empty() {
             return Err((
                 events.len(),
-                StorageError::Corrupt { what: "body", why: format!("{} bytes after the last event", body.len()) },
+                StorageError::Corrupt { what: "body", why: format!("{} unexpected bytes after the last event", body.len()) },
             ));
         }
         Ok(Self { events, sources, source_of, checkpoints, hash: hasher.digest(), written_by })
     }
 }
 
-/// Errors: what is wrong with the packed bytes.
+/// Decompresses gzip data. Returns an error message if the data is invalid or too large.
 fn unpacked(bytes: &[u8]) -> Result<Vec<u8>, String> {
     let mut unpacked = Vec::new();
     let mut input = GzDecoder::new(bytes).take(UNPACKED_MAX + 1);
-    input.read_to_end(&mut unpacked).map_err(|why| format!("it cannot be unpacked: {why}"))?;
+    input.read_to_end(&mut unpacked).map_err(|why| format!("decompression failed: {why}"))?;
     if unpacked.len() as u64 > UNPACKED_MAX {
-        return Err("it is longer than 1 GiB; unpack it with gunzip".to_owned());
+        return Err("the decompressed trace exceeds 1 GiB; decompress it with gunzip first".to_owned());
     }
     Ok(unpacked)
 }
 
-/// The error for a trace that cannot be written.
+/// Creates the error for a trace that cannot be written.
 pub(super) fn unwritable(path: &Path, why: &io::Error) -> TraceError {
     TraceError::Unwritable { path: path.display().to_string(), why: why.to_string() }
 }

@@ -1,6 +1,5 @@
-//! The next or previous event of a kind: what the keys `[` and `]` jump to and the timeline marks.
-//!
-//! Called by: the screen, the timeline, `watch --at`.
+//! Finds the next or previous event of a given kind. The terminal UI uses these searches for the `[` and `]` keys and for the
+//! markers on its timeline.
 
 use tribunal_model::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, NetworkFact, RaftFact, ReplicaFact, WorldFact,
@@ -14,10 +13,10 @@ macro_rules! kinds {
         pub enum Kind { $($(#[doc = $doc])+ $kind),* }
 
         impl Kind {
-            /// Every kind, in the order of menus.
+            /// All kinds, in menu order.
             pub const ALL: [Self; 17] = [$(Self::$kind),*];
 
-            /// Its name in menus.
+            /// Returns the name that menus show for this kind.
             #[must_use]
             pub fn name(self) -> &'static str {
                 match self { $(Self::$kind => $name),* }
@@ -27,12 +26,12 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A leader election of a partition.
+    /// A partition leader was elected.
     Election "election",
     /// A process crashed, halted or restarted.
     Crash "crash or restart",
     /// A fault began or ended.
-    Fault "fault or heal",
+    Fault "fault start or end",
     /// A high watermark advanced.
     HighWatermark "high watermark",
     /// A log was truncated.
@@ -40,31 +39,31 @@ kinds! {
     /// An ISR was proposed or adopted.
     Isr "ISR change",
     /// A record was acknowledged.
-    Acknowledgement "acknowledgement",
+    Acknowledgement "acknowledgment",
     /// A batch was appended to a log.
     Append "append",
     /// A message was lost.
-    Loss "message lost",
-    /// A request was refused.
-    Refusal "refusal",
+    Loss "lost message",
+    /// A request was rejected.
+    Refusal "rejected request",
     /// A poll returned records.
-    Poll "records read",
-    /// A send failed, or got no answer.
-    Unknown "send failed or unknown",
-    /// The metadata quorum has another leader, no leader, or other voters.
-    Quorum "quorum leader or voters",
-    /// A disk failure or loss, and logs or directories that went offline for it.
+    Poll "poll with records",
+    /// A send failed or had an unknown outcome.
+    Unknown "unsuccessful send",
+    /// The metadata quorum's leader or voter set changed.
+    Quorum "quorum change",
+    /// A disk failed or lost data, or a log or log directory went offline as a result.
     Disk "disk fault or loss",
-    /// A broker registered, was fenced or unfenced, or shuts down.
+    /// A broker registered, was fenced or unfenced, or began shutting down.
     Membership "fencing or registration",
-    /// A group's state, assignment or members changed, or a commit was refused.
+    /// A group's state, assignment or membership changed, or a commit was rejected.
     Group "rebalance",
     /// Retention or compaction removed records.
     LetGo "retention or compaction",
 }
 
 impl Kind {
-    /// Whether an event is of this kind. Events of the metadata log never are.
+    /// Returns whether an event is of this kind. Appends, truncations and high watermark changes in the metadata log never match.
     #[must_use]
     pub fn matches(self, event: &Event) -> bool {
         let data = |partition: &TopicPartition| *partition != TopicPartition::METADATA;
@@ -124,7 +123,7 @@ impl Kind {
                 ),
             )
             | (Self::LetGo, Fact::Log(LogFact::SegmentDeleted { .. } | LogFact::SegmentCleaned { .. })) => true,
-            // The first start of a process is no restart.
+            // The first start of a process is not a restart.
             (Self::Crash, Fact::World(WorldFact::ProcessStarted { incarnation })) => incarnation.0 > 1,
             (
                 Self::HighWatermark,
@@ -144,19 +143,19 @@ impl Kind {
     }
 }
 
-/// The first event after `from` for which `wanted` holds.
+/// Returns the step of the first event after `from` that satisfies `wanted`.
 pub fn next(events: &[Event], from: Step, wanted: impl Fn(&Event) -> bool) -> Option<Step> {
     let after = usize::try_from(from.0).ok()?.checked_add(1)?;
     events.get(after..)?.iter().find(|event| wanted(event)).map(|event| event.step)
 }
 
-/// The last event before `from` for which `wanted` holds.
+/// Returns the step of the last event before `from` that satisfies `wanted`.
 pub fn previous(events: &[Event], from: Step, wanted: impl Fn(&Event) -> bool) -> Option<Step> {
     let before = usize::try_from(from.0).ok()?.min(events.len());
     events.get(..before)?.iter().rev().find(|event| wanted(event)).map(|event| event.step)
 }
 
-/// The steps of all beats, in order.
+/// Returns the steps of all key events, in order.
 #[must_use]
 pub fn beats(events: &[Event]) -> Vec<Step> {
     events.iter().filter(|event| event.is_beat()).map(|event| event.step).collect()

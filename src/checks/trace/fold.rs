@@ -1,11 +1,10 @@
-//! Divides the beats of a run into those to show and those to fold into one line, so that a run is short enough to read.
+//! Decides which key events of a run to show and which to collapse into summary lines, so that the output is short enough to read.
 //!
-//! Set-up and the routine of internal topics are always folded. What is left is shown, if it fits: else routine steps fold first,
-//! then the others. Of routine the first steps of each kind stay, of the others the first and the last, and the middle folds.
+//! Setup and routine activity on internal topics are always collapsed. The remaining events are shown if they fit. Otherwise,
+//! routine events are collapsed first, followed by more important events. For each kind of routine event, the first occurrences
+//! stay visible. For other kinds, the first and last occurrences stay visible and the middle is collapsed.
 //!
-//! Invariant: every beat is in exactly one [`Part`], and the parts are in the order of the run.
-//!
-//! Called by: `run`, `watch`, with and without `--narrate`.
+//! Invariant: every key event belongs to exactly one [`Part`], and the parts are in chronological order.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -14,34 +13,34 @@ use tribunal_model::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, GroupState, LogFact, Names, RaftFact, ReplicaFact,
     TransactionFact, WorldFact,
 };
-use tribunal_model::event::{event_at, is_internal};
+use tribunal_model::event::{counted, event_at, is_internal};
 use tribunal_model::ids::{Step, TopicId, TopicPartition};
 
-/// As many lines of events as a reader will scroll through.
+/// The default number of event lines, chosen as the most that a user is likely to scroll through.
 pub const LINES: usize = 200;
 
-/// How many subjects the text of a folded group names.
+/// The maximum number of event categories that a summary line lists.
 const SUBJECTS: usize = 3;
 
-/// A step to show, or several in its place.
+/// Either a single event to show or a summary of several collapsed events.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Part {
     Shown(Step),
     Folded(Folded),
 }
 
-/// At least two successive beats, none of which is shown.
+/// Two or more consecutive key events that are collapsed into one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Folded {
     pub first: Step,
     pub last: Step,
-    /// The number of beats from `first` to `last`.
+    /// The number of key events from `first` to `last`.
     pub count: usize,
-    /// Such as `34 steps of set-up: 3 brokers register, k1 is elected, orders is created`.
+    /// The summary line, such as `setup: 3 brokers register, k1 is elected, orders is created`.
     pub text: String,
 }
 
-/// The first record that an application sends, or the first fault if that is earlier. Everything before it is set-up.
+/// Returns the step of the first send or the first fault, whichever is earlier. Everything before that step is setup.
 #[must_use]
 pub fn opening(events: &[Event]) -> Option<Step> {
     let opens = |event: &&Event| {
@@ -50,20 +49,20 @@ pub fn opening(events: &[Event]) -> Option<Step> {
     events.iter().find(opens).map(|event| event.step)
 }
 
-/// The last beat before the [`opening`], from which the next beat is the first record or fault.
+/// Returns the last key event before the [`opening`].
 #[must_use]
 pub fn before_opening(events: &[Event]) -> Option<Step> {
     find::previous(events, opening(events)?, Event::is_beat)
 }
 
-/// Divides the beats of a run into at most about `lines` parts. The steps in `violations` are always shown, whether they are beats or
-/// not.
+/// Divides a run's key events into at most roughly `lines` parts. The steps in `violations` are always shown, even if they are not
+/// key events.
 #[must_use]
 pub fn fold(events: &[Event], names: &Names, violations: &[Step], lines: usize) -> Vec<Part> {
     divide(&classify(events, names, violations, opening(events)), events, names, lines)
 }
 
-/// The same for the beats after one step, up to another. No text tells of what comes later.
+/// Like [`fold`], but covers only the key events after `after` and up to `until`. The summaries reveal nothing about later events.
 #[must_use]
 pub fn fold_between(
     events: &[Event],
@@ -86,7 +85,7 @@ fn divide(beats: &[Beat], events: &[Event], names: &Names, lines: usize) -> Vec<
     for run in beats.chunk_by(|one, next| !limits.shows(one) && !limits.shows(next)) {
         match run {
             [] => {}
-            // A line that says "1 step" is as long as the step.
+            // A summary of a single event would take as much space as the event itself.
             [beat] => parts.push(Part::Shown(beat.step)),
             [first, .., last] => {
                 let text = describe(run, events, names);
@@ -97,7 +96,7 @@ fn divide(beats: &[Beat], events: &[Event], names: &Names, lines: usize) -> Vec<
     parts
 }
 
-/// What a step is about, in the order in which the text of a folded group names it.
+/// The category of an event. A summary line lists the categories in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum FoldSubject {
     Fault,
@@ -107,9 +106,9 @@ enum FoldSubject {
     Truncation,
     /// A client's request failed.
     Failure,
-    /// A server refused a request.
+    /// A server rejected a request.
     Refusal,
-    /// A group's rebalance ended.
+    /// A consumer group completed a rebalance.
     Stable,
     /// Any other step of a rebalance.
     Rebalance,
@@ -125,27 +124,27 @@ enum FoldSubject {
 }
 
 impl FoldSubject {
-    /// For one and for several.
+    /// Returns the singular noun that counts events in this category, and the text that follows the noun.
     fn nouns(self) -> (&'static str, &'static str) {
         match self {
-            Self::Fault => ("fault", "faults"),
-            Self::Recovery => ("recovery", "recoveries"),
-            Self::Election => ("election", "elections"),
-            Self::Isr => ("ISR change", "ISR changes"),
-            Self::Truncation => ("truncation", "truncations"),
-            Self::Failure => ("failed request", "failed requests"),
-            Self::Refusal => ("refusal", "refusals"),
-            Self::Sent => ("record sent", "records sent"),
-            Self::Acknowledged => ("acknowledgement", "acknowledgements"),
-            Self::Read => ("record read", "records read"),
-            Self::Processed => ("record processed", "records processed"),
-            Self::Commit => ("step of a commit", "steps of commits"),
-            Self::Stable => ("rebalance", "rebalances"),
-            Self::Rebalance => ("step of a rebalance", "steps of rebalances"),
-            Self::Replication => ("step of replication", "steps of replication"),
-            Self::Internal => ("step of internal topics", "steps of internal topics"),
-            Self::Other => ("other step", "other steps"),
-            Self::Setup => ("step of set-up", "steps of set-up"),
+            Self::Fault => ("fault", ""),
+            Self::Recovery => ("recovery", ""),
+            Self::Election => ("election", ""),
+            Self::Isr => ("ISR change", ""),
+            Self::Truncation => ("truncation", ""),
+            Self::Failure => ("failed request", ""),
+            Self::Refusal => ("rejected request", ""),
+            Self::Sent => ("record", " sent"),
+            Self::Acknowledged => ("acknowledgment", ""),
+            Self::Read => ("record", " read"),
+            Self::Processed => ("record", " processed"),
+            Self::Commit => ("offset commit step", ""),
+            Self::Stable => ("completed rebalance", ""),
+            Self::Rebalance => ("rebalance step", ""),
+            Self::Replication => ("replication step", ""),
+            Self::Internal => ("step", " on internal topics"),
+            Self::Other => ("other step", ""),
+            Self::Setup => ("setup step", ""),
         }
     }
 
@@ -165,13 +164,13 @@ impl FoldSubject {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Importance {
-    /// Never shown.
+    /// The event is never shown.
     None,
     Routine,
     Other,
-    /// Folded only where a run has too many of its kind.
+    /// The event is collapsed only if the run has too many events of the same kind.
     Key,
-    /// Always shown.
+    /// The event is always shown.
     Pinned,
 }
 
@@ -179,12 +178,13 @@ struct Beat {
     step: Step,
     subject: FoldSubject,
     importance: Importance,
-    /// How many steps of the same fact are before it, or after it if those are fewer. Of routine only those before it count: how a
-    /// record goes from its producer to its consumer is shown once.
+    /// The number of events of the same kind before or after this event, whichever is smaller. For routine events, only earlier
+    /// events count, so that a record's path from producer to consumer is shown once.
     from_end: usize,
 }
 
-/// How many steps of each fact are shown at the start of the run, and for all but routine as many at its end.
+/// The number of events of each kind to show at the start of the run. Except for routine events, the same number is also shown at
+/// the end.
 #[derive(Clone, Copy)]
 struct Limits {
     routine: usize,
@@ -192,7 +192,7 @@ struct Limits {
     key: usize,
 }
 
-/// The limits to try, one after the other.
+/// The limits to try, from least to most restrictive.
 const LIMITS: [(Importance, usize); 21] = [
     (Importance::Routine, 32),
     (Importance::Routine, 16),
@@ -218,7 +218,7 @@ const LIMITS: [(Importance, usize); 21] = [
 ];
 
 impl Limits {
-    /// No limits, and then the first `count` of [`LIMITS`].
+    /// Returns the limits that result from applying the first `count` entries of [`LIMITS`].
     fn after(count: usize) -> Self {
         let mut limits = Self { routine: usize::MAX, other: usize::MAX, key: usize::MAX };
         for (importance, limit) in LIMITS.into_iter().take(count) {
@@ -257,11 +257,12 @@ fn classify(events: &[Event], names: &Names, violations: &[Step], opening: Optio
     for event in events.iter().filter(|event| event.is_beat() || violations.contains(&event.step)) {
         let mut subject = subject(&event.fact);
         let is_internal = partition(&event.fact).is_some_and(|partition| internal.contains(&partition.topic));
-        // An election of an internal topic moves the coordinator of its groups, and a truncation loses their commits.
+        // Elections and truncations matter even for internal topics, because an election moves the group coordinator and a
+        // truncation loses offset commits.
         if is_internal && !matches!(subject, FoldSubject::Election | FoldSubject::Truncation) {
             subject = FoldSubject::Internal;
         }
-        // Brokers that are unfenced before the first fault have not recovered from anything.
+        // Unfencing a broker before the first fault is part of setup, not a recovery.
         if event.step < opening && !matches!(subject, FoldSubject::Fault | FoldSubject::Truncation | FoldSubject::Failure) {
             subject = FoldSubject::Setup;
         }
@@ -286,7 +287,7 @@ fn subject(fact: &Fact) -> FoldSubject {
         Fact::Group(fact) => match fact {
             GroupFact::CommitRefused { .. } | GroupFact::MemberFenced { .. } => FoldSubject::Refusal,
             GroupFact::OffsetCommitted { .. } => FoldSubject::Commit,
-            // One line for each rebalance: its end.
+            // Show one line for each rebalance, at its completion.
             GroupFact::GroupStateChanged { state: GroupState::Stable, .. } => FoldSubject::Stable,
             _ => FoldSubject::Rebalance,
         },
@@ -295,7 +296,7 @@ fn subject(fact: &Fact) -> FoldSubject {
             _ => FoldSubject::Other,
         },
         Fact::Replica(fact) => match fact {
-            // The first leader of a new partition is no news.
+            // The initial leader of a new partition does not count as an election.
             ReplicaFact::BecameLeader { epoch, .. } if epoch.0 > 0 => FoldSubject::Election,
             ReplicaFact::IsrProposed { .. } | ReplicaFact::IsrAdopted { .. } => FoldSubject::Isr,
             ReplicaFact::IsrProposalRefused { .. } | ReplicaFact::RequestRefused { .. } | ReplicaFact::MarkersUnanswered { .. } => {
@@ -363,7 +364,7 @@ fn client_subject(fact: &ClientFact) -> FoldSubject {
     }
 }
 
-/// The partition of a step that a broker takes for each partition alike, whether its topic is internal or not.
+/// Returns the partition of an event that brokers emit for both internal and regular partitions.
 #[must_use]
 pub fn partition(fact: &Fact) -> Option<TopicPartition> {
     match fact {
@@ -400,27 +401,18 @@ pub fn partition(fact: &Fact) -> Option<TopicPartition> {
 }
 
 fn describe(beats: &[Beat], events: &[Event], names: &Names) -> String {
-    let steps = thousands(beats.len());
     let folded = || beats.iter().filter_map(|beat| event_at(events, beat.step));
     if beats.iter().all(|beat| beat.subject == FoldSubject::Setup) {
         let contents = describe_setup(folded(), names);
-        return if contents.is_empty() {
-            format!("{steps} steps of set-up")
-        } else {
-            format!("{steps} steps of set-up: {contents}")
-        };
+        if !contents.is_empty() {
+            return format!("setup: {contents}");
+        }
     }
     if beats.iter().all(|beat| beat.subject == FoldSubject::Internal) {
         let topics: SortedSet<TopicId> =
             folded().filter_map(|event| partition(&event.fact)).map(|partition| partition.topic).collect();
         let topics: Vec<_> = topics.into_iter().map(|topic| names.topic(topic)).collect();
-        return format!("{steps} steps of {}", topics.join(" and "));
-    }
-    if beats.iter().all(|beat| beat.subject == FoldSubject::Replication) {
-        return format!("{steps} steps of replication");
-    }
-    if beats.iter().all(|beat| beat.subject == FoldSubject::Other) {
-        return format!("{steps} steps");
+        return format!("{} on {}", counted(thousands(beats.len()), "step"), topics.join(" and "));
     }
     let mut counts: SortedMap<FoldSubject, usize> = SortedMap::new();
     for (beat, event) in beats.iter().zip(folded()) {
@@ -431,10 +423,10 @@ fn describe(beats: &[Beat], events: &[Event], names: &Names) -> String {
     }
     let rest = if counts.len() > SUBJECTS { ", …" } else { "" };
     let contents = counts.into_iter().take(SUBJECTS).map(|(subject, count)| {
-        let (one, several) = subject.nouns();
-        format!("{} {}", thousands(count), if count == 1 { one } else { several })
+        let (noun, suffix) = subject.nouns();
+        format!("{}{suffix}", counted(thousands(count), noun))
     });
-    format!("{steps} steps: {}{rest}", contents.collect::<Vec<_>>().join(", "))
+    format!("{}{rest}", contents.collect::<Vec<_>>().join(", "))
 }
 
 fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) -> String {
@@ -466,7 +458,7 @@ fn describe_setup<'e>(events: impl Iterator<Item = &'e Event>, names: &Names) ->
     [brokers, leader, topics].into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-/// `1204` as `1,204`.
+/// Formats a number with thousands separators, as in `1,204`.
 fn thousands(count: usize) -> String {
     let digits = count.to_string();
     let mut text = String::new();

@@ -1,15 +1,15 @@
-//! Kafka's own metrics over simulated time: what the dashboards of a real cluster would have shown.
+//! Computes Kafka's standard metrics over simulated time, as the dashboards of a real cluster would have shown them.
 //!
-//! The names are those of Kafka's MBeans, so that an alert written for one of them can be tried on a run. Gauges are read from the
-//! [`View`]; meters (`…PerSec`) are their `Count` since the process started; the times of requests are those of the last interval.
+//! The metrics use Kafka's MBean names, so that existing alerts can be tested against a run. Gauges are read from the [`View`].
+//! Meters (`…PerSec`) report their `Count` since the process started. Request latencies cover the most recent interval.
 //!
-//! Invariant: a process that is down or paused reports nothing, as its JMX port would.
+//! Invariant: a process that is down or paused reports no metrics, just as its JMX port would not respond.
 //!
-//! Source: `ReplicaManager`, `Partition.isUnderReplicated`, `Partition.isUnderMinIsr`, `QuorumControllerMetrics`, `RequestChannel.Metrics`,
-//! `FetchMetricsManager`. Called by: `run --metrics`.
+//! Source: `ReplicaManager`, `Partition.isUnderReplicated`, `Partition.isUnderMinIsr`, `QuorumControllerMetrics`,
+//! `RequestChannel.Metrics`, `FetchMetricsManager`.
 //!
-//! Kafka differs: `UnderMinIsrPartitionCount` uses the topic's own `min.insync.replicas` or, where it has none, the value with which the
-//! leader last answered an acks=all request; before the first such answer it is 1.
+//! Kafka differs: `UnderMinIsrPartitionCount` uses the topic's `min.insync.replicas` override. If the topic has no override, the
+//! metric uses the value that applied to the leader's most recent `acks=all` response, or 1 before the first such response.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};
@@ -24,7 +24,7 @@ use tribunal_model::event::{
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId, TopicPartition};
 use tribunal_model::time::{Duration, Instant, Timestamp};
 
-/// One value of one metric.
+/// One sample of one metric.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sample {
     pub at: Instant,
@@ -39,7 +39,7 @@ pub struct Sample {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value {
     Count(u64),
-    /// Written in milliseconds.
+    /// A duration, which is formatted in milliseconds.
     Time(Duration),
 }
 
@@ -52,13 +52,13 @@ impl Display for Value {
     }
 }
 
-/// Samples all metrics after each `interval` of a run.
+/// Samples all metrics at the end of each `interval` in a run.
 #[must_use]
 pub fn sample(events: &[Event], interval: Duration) -> Vec<Sample> {
     sample_with(events, interval, &BTreeSet::new())
 }
 
-/// The same, where these consumers have `isolation.level=read_committed`, which a trace does not say.
+/// Like [`sample`], but takes the set of consumers that use `isolation.level=read_committed`, which a trace does not record.
 #[must_use]
 pub fn sample_with(events: &[Event], interval: Duration, read_committed: &BTreeSet<ProcessId>) -> Vec<Sample> {
     let mut meters = Meters::default();
@@ -77,40 +77,41 @@ pub fn sample_with(events: &[Event], interval: Duration, read_committed: &BTreeS
     samples
 }
 
-/// The samples as comma-separated values with a header: time in ms, process, metric, attribute, value.
+/// Formats the samples as CSV with a header row. The columns are the time in milliseconds, the process, the metric, the attribute
+/// and the value.
 #[must_use]
 pub fn to_csv(samples: &[Sample], names: &Names) -> String {
     let mut out = String::from("time_ms,process,metric,attribute,value\n");
     for Sample { at, process, metric, attribute, value } in samples {
         let time = Value::Time(Duration(at.0));
-        // Names of clients are the user's, and may have any character.
+        // Client names are chosen by the user and may contain any character.
         let process = names.process(*process).replace('"', "\"\"");
         out += &format!("{time},\"{process}\",\"{metric}\",{attribute},{value}\n");
     }
     out
 }
 
-/// The `min.insync.replicas` with which each partition's leader last answered an acks=all request.
+/// The `min.insync.replicas` value that applied to the most recent `acks=all` response for each partition.
 pub(super) type MinInsync = SortedMap<TopicPartition, u32>;
 
 #[derive(Default)]
 struct Meters {
     counts: SortedMap<(ProcessId, String), u64>,
-    /// From the arrival of a request to its answer, in this interval.
+    /// The request latencies in the current interval, measured from arrival to response.
     times: SortedMap<(ProcessId, String), Vec<Duration>>,
     min_insync: MinInsync,
     isr: IsrMeter,
 }
 
-/// Finds the changes of ISRs that Kafka's meters count.
+/// Detects the ISR changes that Kafka's meters count.
 #[derive(Default)]
 pub(super) struct IsrMeter {
     sizes: SortedMap<(ProcessId, TopicPartition), usize>,
-    /// Each leader's ISR proposal that is not answered.
+    /// Each leader's pending ISR proposal.
     proposed: SortedMap<(ProcessId, TopicPartition), BrokerSet>,
 }
 
-/// A change of an ISR.
+/// The direction of an ISR change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum IsrChange {
     Shrink,
@@ -125,8 +126,8 @@ impl IsrMeter {
             Fact::Replica(ReplicaFact::IsrProposed { partition, isr, .. }) => {
                 self.proposed.insert((process, *partition), *isr);
             }
-            // Only what the leader itself proposed counts. Where the controller removes a fenced broker from the ISR, Kafka's meters
-            // stand still (`AlterPartitionListener`).
+            // Count only changes that the leader itself proposed. Kafka's meters do not change when the controller removes a fenced
+            // broker from the ISR (`AlterPartitionListener`).
             Fact::Replica(ReplicaFact::IsrAdopted { partition, isr, .. }) => {
                 let is_own = self.proposed.remove(&(process, *partition)) == Some(*isr);
                 let before = self.sizes.insert((process, *partition), isr.len()).unwrap_or(isr.len());
@@ -158,7 +159,7 @@ impl Meters {
             None => {}
         }
         match &event.fact {
-            // The meters of a process end with it.
+            // A restart resets the process's meters.
             Fact::World(WorldFact::ProcessStarted { .. }) => {
                 self.counts.retain(|(owner, _), _| *owner != process);
             }
@@ -180,7 +181,7 @@ impl Meters {
         }
     }
 
-    /// The counts so far, and the times since the last call.
+    /// Returns the cumulative counts and the latencies recorded since the previous call.
     fn take(&mut self, view: &View, at: Instant) -> Vec<Sample> {
         let is_up = |process: &ProcessId| view.process(*process).is_some_and(|known| known.state == ProcessState::Up);
         let counts = self.counts.iter().filter(|((process, _), _)| is_up(process)).map(|((process, metric), count)| Sample {
@@ -205,7 +206,7 @@ impl Meters {
     }
 }
 
-/// Kafka counts the fetches of followers and of consumers apart.
+/// Returns the request name used in metrics. Kafka counts follower fetches and consumer fetches separately.
 pub(super) fn request_name(message: &MessageFacts) -> String {
     match (message.api, message.purpose) {
         (ApiKey::Fetch, Purpose::Fetcher | Purpose::MetadataFetcher | Purpose::Quorum) => "FetchFollower".to_owned(),
@@ -214,7 +215,7 @@ pub(super) fn request_name(message: &MessageFacts) -> String {
     }
 }
 
-/// The gauges of all running processes.
+/// Returns the gauges of all running processes.
 pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTreeSet<ProcessId>, at: Instant) -> Vec<Sample> {
     let mut samples = Vec::new();
     for process in view.processes().iter().filter(|process| process.state == ProcessState::Up) {
@@ -227,7 +228,7 @@ pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTree
                 add(&format!("kafka.server:type=ReplicaManager,name={name}"), "Value", count);
             });
         }
-        // A broker can be a controller in the same process.
+        // In combined mode, one process is both a broker and a controller.
         if matches!(process.process, ProcessId::Controller(_)) || view.is_voter(process.process) {
             of_controller(view, process, &mut |name, count| {
                 add(&format!("kafka.controller:type=KafkaController,name={name}"), "Value", count);
@@ -245,7 +246,7 @@ pub(super) fn gauges(view: &View, min_insync: &MinInsync, read_committed: &BTree
     samples
 }
 
-/// How many records a consumer has before it: up to the high watermark, with `read_committed` up to the last stable offset
+/// Returns a consumer's lag, measured against the high watermark, or against the last stable offset for a `read_committed` consumer
 /// (`SubscriptionState.partitionLag`).
 fn lag(partition: &PartitionView, consumer: ProcessId, is_committed: bool) -> Option<u64> {
     let reader = partition.reader(consumer)?;
@@ -255,7 +256,8 @@ fn lag(partition: &PartitionView, consumer: ProcessId, is_committed: bool) -> Op
     Some(end.since(reader.position))
 }
 
-/// `transaction.max.timeout.ms` and five minutes (`ProducerStateManager.LATE_TRANSACTION_BUFFER_MS`).
+/// The age at which a transaction counts as late, which is `transaction.max.timeout.ms` plus five minutes
+/// (`ProducerStateManager.LATE_TRANSACTION_BUFFER_MS`).
 const LATE_MS: u64 = 20 * 60 * 1_000;
 
 fn of_broker(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dyn FnMut(&str, usize)) {
@@ -266,7 +268,7 @@ fn of_broker(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dy
     add("UnderReplicatedPartitions", led().filter(|(partition, replica)| is_under_replicated(partition, replica)).count());
     let under_min_isr = |(partition, replica): &(&PartitionView, &ReplicaView)| {
         let known = partition.min_insync.or(min_insync.get(&partition.partition).copied()).unwrap_or(1);
-        // More than there are replicas cannot be in sync (`Partition.effectiveMinIsr`).
+        // The effective minimum ISR size cannot exceed the number of replicas (`Partition.effectiveMinIsr`).
         isr_size(replica) < usize::try_from(known).unwrap_or(usize::MAX).min(replica_count(partition))
     };
     add("UnderMinIsrPartitionCount", led().filter(under_min_isr).count());
@@ -280,7 +282,8 @@ fn of_broker(view: &View, min_insync: &MinInsync, broker: BrokerId, add: &mut dy
     add("PartitionsWithLateTransactionsCount", led().filter(|(partition, _)| late.contains(&&partition.partition)).count());
 }
 
-/// While replicas are being added, they are not missed yet (`OngoingReassignmentState.replicationFactor`).
+/// Returns the replication factor, excluding replicas that a reassignment is still adding
+/// (`OngoingReassignmentState.replicationFactor`).
 fn replica_count(partition: &PartitionView) -> usize {
     partition.committed.as_ref().map_or(0, |facts| facts.replicas.len() - facts.adding.len())
 }
@@ -295,7 +298,8 @@ fn is_under_replicated(partition: &PartitionView, replica: &ReplicaView) -> bool
 
 fn of_controller(view: &View, process: &ProcessView, add: &mut dyn FnMut(&str, usize)) {
     add("ActiveControllerCount", usize::from(process.quorum.active.is_some()));
-    // Each controller has these from its own copy of the metadata; here only the active one reports them, which has all of it.
+    // In Kafka, every controller reports these metrics from its own metadata. Here only the active controller reports them, because
+    // its metadata is complete.
     if process.quorum.active.is_none() {
         return;
     }

@@ -1,15 +1,18 @@
-//! The trace of a run. Checks, the screen, `explain`, golden tests and the book read it, and never a broker's state.
+//! The trace of a run. The checks, the terminal UI, `explain`, the golden tests and the book all read the trace and never inspect a
+//! broker's state.
 //!
-//! * [`recorder`]: hashes every event as it happens, and keeps the events on request.
-//! * [`trace`](mod@trace), [`file`](mod@file): a kept run in memory and on disk. [`sealed`]: the form of such files.
+//! * [`recorder`] hashes every event as it occurs and optionally retains the events.
+//! * [`trace`](mod@trace) holds a recorded run in memory, and [`file`](mod@file) stores it on disk in the format that [`sealed`]
+//!   defines.
 //! * [`narration`] turns events into English.
-//! * [`view`]: the state of the cluster at one step, folded from the events; [`course`] has it for any step.
-//! * [`cause`], [`find`], [`diff`]: an event's causes, the next event of a kind, the first difference of two runs.
-//! * [`metrics`], [`dashboard`]: Kafka's metrics over the run, and at one step.
-//! * [`stream`]: a trace that is written while its run goes on.
-//! * [`fold`]: which steps a reader sees first, and which are folded into one line.
+//! * [`view`] reconstructs the state of the cluster at one step, and [`course`] provides that state for any step.
+//! * [`cause`] finds an event's causes, [`find`] finds the next event of a given kind, and [`diff`] finds the first difference
+//!   between two runs.
+//! * [`metrics`] computes Kafka's metrics over the whole run, and [`dashboard`] computes them at one step.
+//! * [`stream`] writes a trace while the run is still in progress.
+//! * [`fold`] decides which events are shown and which are collapsed into summary lines.
 //!
-//! Invariant: nothing here changes a run; the same events give the same hash, texts and views.
+//! Invariant: nothing in this module affects a run, and the same events always produce the same hash, texts and views.
 
 pub mod cause;
 pub mod course;
@@ -24,7 +27,7 @@ pub mod recorder;
 mod refusals;
 pub mod sealed;
 pub mod stream;
-#[allow(clippy::module_inception, reason = "the value a trace file holds is called a trace")]
+#[allow(clippy::module_inception, reason = "the module is named after the `Trace` type that it defines")]
 pub mod trace;
 mod trouble;
 pub mod view;
@@ -36,8 +39,8 @@ pub use trace::{Source, Trace};
 pub use tribunal_model::event::{Keys, Names, keys, names};
 pub use view::View;
 
-/// The version of the trace format, in `RunStarted` and at the head of a file.
+/// The version of the trace format, which is stored in the `RunStarted` event and in the file header.
 pub const FORMAT: u32 = 1;
 
-/// The version of this program, which trace files name.
+/// The version of this program, which is recorded in trace files.
 pub const PROGRAM: &str = env!("CARGO_PKG_VERSION");

@@ -1,9 +1,9 @@
-//! The recorder: a rolling hash of all events of a run, and on request the events themselves.
+//! The recorder, which computes a rolling hash of all events in a run and optionally retains the events.
 //!
-//! Invariant: the hash is xxh64 over the canonical bytes of all events in order. It does not depend on source lines, texts or
-//! builds, so two runs are the same exactly when their hashes are equal.
+//! Invariant: the hash is the xxh64 of the canonical encoding of all events, in order. The hash does not depend on source
+//! locations, event texts or the build, so two runs are identical exactly when their hashes are equal.
 //!
-//! Called by: every host, for every event; its cost is part of every run.
+//! The recorder handles every event, so its performance affects every run.
 
 use std::panic::Location;
 use tribunal_model::sorted::SortedMap;
@@ -13,10 +13,11 @@ use xxhash_rust::xxh64::Xxh64;
 use super::trace::{Source, Trace};
 use tribunal_model::event::Event;
 
-/// The number of events between two stored hashes, by which runs can be compared without their events.
+/// The number of events between two hash checkpoints. The checkpoints make it possible to compare runs without retaining their
+/// events.
 pub const CHECKPOINT_EVENTS: u64 = 1_000;
 
-/// Canonical bytes are hashed in chunks of about this many.
+/// The approximate number of encoded bytes to hash in one chunk.
 const HASHED_AT_ONCE: usize = 4_096;
 
 #[derive(Clone)]
@@ -35,7 +36,7 @@ struct Kept {
 }
 
 impl Recorder {
-    /// `keep` says whether the events are kept.
+    /// Creates a recorder, which retains the events if `keep` is true.
     #[must_use]
     pub fn new(keep: bool) -> Self {
         Self {
@@ -47,16 +48,16 @@ impl Recorder {
         }
     }
 
-    /// Records the next event and the line of source that emitted it.
+    /// Records the next event and the source location that emitted it.
     pub fn observe(&mut self, event: &Event, line: &'static Location<'static>) {
-        assert_eq!(u64::from(event.step.0), self.count, "the steps of a trace are dense, from 0");
+        assert_eq!(u64::from(event.step.0), self.count, "trace steps must be consecutive, starting at 0");
         event.put(&mut self.pending);
         self.count += 1;
-        // Hashing many events at once is faster and gives the same hash.
+        // Hashing many events in one call is faster and produces the same hash.
         if self.pending.len() >= HASHED_AT_ONCE {
             self.hash_pending();
         }
-        // Events that are still pending would be missing in the stored hash.
+        // Hash any pending events first so that the checkpoint includes them.
         if self.count.is_multiple_of(CHECKPOINT_EVENTS) {
             self.hash_pending();
             self.checkpoints.push(self.hasher.digest());
@@ -67,7 +68,7 @@ impl Recorder {
         }
     }
 
-    /// The hash of all events so far.
+    /// Returns the hash of all events so far.
     #[must_use]
     pub fn hash(&self) -> u64 {
         let mut hasher = self.hasher.clone();
@@ -75,7 +76,7 @@ impl Recorder {
         hasher.digest()
     }
 
-    /// The hashes after every [`CHECKPOINT_EVENTS`] events.
+    /// Returns the hash checkpoints, which are taken every [`CHECKPOINT_EVENTS`] events.
     #[must_use]
     pub fn checkpoints(&self) -> &[u64] {
         &self.checkpoints
@@ -86,13 +87,13 @@ impl Recorder {
         self.count
     }
 
-    /// The events so far; empty when they are not kept.
+    /// Returns the events so far, or an empty slice if the recorder does not retain events.
     #[must_use]
     pub fn events(&self) -> &[Event] {
         self.kept.as_ref().map_or(&[], |kept| &kept.events)
     }
 
-    /// The recorded trace; without events when they were not kept.
+    /// Returns the recorded trace. The trace has no events if the recorder did not retain them.
     #[must_use]
     pub fn into_trace(self) -> Trace {
         let hash = self.hash();
@@ -114,10 +115,10 @@ impl Recorder {
     }
 }
 
-/// The distinct source lines, in the order of their first events, and for every event its index among them.
+/// Returns the distinct source locations in order of first use, and each event's index into that list.
 ///
-/// One line may have several `Location` values in a program, so lines are compared by file and number; the map of addresses only
-/// saves comparing the file's name a million times.
+/// One source line can have several `Location` values in a program, so locations are compared by file name and line number. The
+/// address map is only a cache that avoids millions of file name comparisons.
 fn table_of(lines: &[&'static Location<'static>]) -> (Vec<Source>, Vec<u16>) {
     let mut sources: Vec<Source> = Vec::new();
     let mut by_address: SortedMap<usize, u16> = SortedMap::new();

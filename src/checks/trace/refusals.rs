@@ -1,13 +1,12 @@
-//! Why somebody was refused: the end of a certificate, a wrong clock, a changed password, an ACL.
+//! Finds the reason why a connection or request was denied. The reason can be an expired certificate, a wrong clock, a changed
+//! password or an ACL change.
 //!
-//! No message leads from any of these to the refusal, which may come days later.
-//!
-//! Called by: [`super::cause`].
+//! No chain of messages connects these causes to the denial, which may occur days later.
 
 use tribunal_model::event::{ApiKey, ControllerFact, Event, Fact, FaultFact, NetworkFact, WorldFact};
 use tribunal_model::ids::Step;
 
-/// The event behind a refusal; `None` for other events, and for a right or a password that there never was.
+/// Returns the step that caused a denial. Returns `None` for other events, and if the permission or password never existed.
 pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
     let mut earlier = events.get(..usize::try_from(event.step.0).ok()?)?.iter().rev();
     let found = match &event.fact {
@@ -17,7 +16,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
                 _ => false,
             });
             let expired = latest.filter(|latest| *off_ms > 0 && matches!(latest.fact, Fact::World(WorldFact::CertificateExpired { .. })));
-            // If it has not ended, the clock is wrong.
+            // If the certificate has not actually expired, the process's clock must be wrong.
             let is_clock = |other: &&Event| {
                 other.process == event.process && matches!(other.fact, Fact::World(WorldFact::ClockSet { .. } | WorldFact::ClockJumped { .. }))
             };
@@ -34,7 +33,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
                 None => !*is_created && acl.allows && is_about,
             }
         }),
-        // The operator's command came of a fault, if one struck at that moment.
+        // If a fault fired at the same instant, that fault caused the operator's command.
         Fact::Network(NetworkFact::MessageSent { message, .. }) if is_order(message.api) && event.trail.cause.some().is_none() => {
             earlier.take_while(|other| other.at == event.at).find(|other| matches!(other.fact, Fact::Fault(FaultFact::FaultStruck { .. })))
         }

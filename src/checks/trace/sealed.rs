@@ -1,8 +1,8 @@
-//! The form that trace files and session files share: magic, format, version of the program, length of the body, the body, checksum
-//! of the body.
+//! The container format that trace files and session files share. A file consists of a magic number, a format version, the program
+//! version, the body length, the body and a checksum of the body.
 //!
-//! Invariant: a file is written under a temporary name and renamed, so it is whole or absent. When one is read, nothing is believed
-//! before the checksum agrees.
+//! Invariant: a file is written under a temporary name and then renamed, so the file is either complete or absent. When a file is
+//! read, its body is not used until the checksum has been verified.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Seek as _, SeekFrom, Write as _};
@@ -12,26 +12,26 @@ use xxhash_rust::xxh64::{Xxh64, xxh64};
 
 use tribunal_model::event::canonical::{Field as _, take_bytes};
 
-/// The length of the checksum behind the body.
+/// The length of the checksum that follows the body.
 pub const CHECKSUM_BYTES: usize = 8;
 
-/// What the first bytes of a file say.
+/// The magic number and format version at the start of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Kind {
     pub magic: &'static [u8; 8],
     pub format: u32,
 }
 
-/// Why the bytes of a file have no body.
+/// The reason why a file's body cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unsealed {
-    /// The magic is another.
+    /// The magic number does not match.
     OtherKind,
     OtherFormat {
         format: u32,
         written_by: String,
     },
-    /// In bytes.
+    /// The file is too short. Both lengths are in bytes.
     Truncated {
         has: u64,
         wants: u64,
@@ -50,12 +50,14 @@ pub struct SealedFile {
 }
 
 impl SealedFile {
-    /// Begins a file that will be at `path`. For a link its target is written. Errors: there is something else than a plain file (a
-    /// device, a pipe), which a rename would replace; or the file cannot be written.
+    /// Starts writing a file that will be renamed to `path`. If `path` is a symbolic link, the link's target is written.
+    ///
+    /// Returns an error if the file cannot be written, or if `path` is a device, a pipe or another special file that the rename
+    /// would replace.
     pub fn create(path: &Path, kind: Kind, written_by: &str) -> io::Result<Self> {
         let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         if fs::metadata(&target).is_ok_and(|there| !there.is_file()) {
-            return Err(io::Error::other("it is no plain file"));
+            return Err(io::Error::other("not a regular file"));
         }
         let mut name = target.file_name().unwrap_or_default().to_owned();
         name.push(format!(".{}.partial", std::process::id()));
@@ -70,26 +72,26 @@ impl SealedFile {
         Ok(file)
     }
 
-    /// Adds to the body.
+    /// Appends bytes to the body.
     pub fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
         self.length += bytes.len() as u64;
         self.checksum.update(bytes);
         self.out.write_all(bytes)
     }
 
-    /// The length of the body so far.
+    /// Returns the number of body bytes written so far.
     #[must_use]
     pub fn length(&self) -> u64 {
         self.length
     }
 
-    /// Ends the body and gives the file its name.
+    /// Completes the file and renames it to its final name.
     pub fn finish(mut self) -> io::Result<()> {
         self.out.write_all(&self.checksum.digest().to_le_bytes())?;
         self.out.seek(SeekFrom::Start(self.length_position))?;
         self.out.write_all(&self.length.to_le_bytes())?;
         self.out.flush()?;
-        // Before the rename: after a power failure the final name could otherwise stand for an empty file.
+        // Sync before the rename. Otherwise, a power failure could leave an empty file under the final name.
         self.out.get_ref().sync_all()?;
         fs::rename(&self.temporary, &self.target)
     }
@@ -97,12 +99,13 @@ impl SealedFile {
 
 impl Drop for SealedFile {
     fn drop(&mut self) {
-        // It has its name, or no half-written file may stay.
+        // Remove the partially written file. If the file has already been renamed, this call has no effect.
         drop(fs::remove_file(&self.temporary));
     }
 }
 
-/// The version of the program that wrote a file, and the body. Errors: it is not whole, or no file of this kind.
+/// Returns the version of the program that wrote a file, and the file's body. Returns an error if the file is truncated, damaged or
+/// of a different kind or format.
 pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), Unsealed> {
     let mut input = bytes;
     if take_bytes(&mut input, kind.magic.len()).ok() != Some(kind.magic) {
@@ -112,7 +115,7 @@ pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), Unsealed> {
     let too_short = || Unsealed::Truncated { has, wants: has + 1 };
     let format = u32::take(&mut input).map_err(|_| too_short())?;
     let written_by = String::take(&mut input).map_err(|_| too_short())?;
-    // Before anything else is judged: another format may have another head.
+    // Check the format version first, because another format may have a different header.
     if format != kind.format {
         return Err(Unsealed::OtherFormat { format, written_by });
     }
@@ -122,12 +125,12 @@ pub fn body(bytes: &[u8], kind: Kind) -> Result<(String, &[u8]), Unsealed> {
         return Err(Unsealed::Truncated { has, wants });
     }
     if has > wants {
-        return Err(Unsealed::Damaged(format!("{} bytes after its end", has - wants)));
+        return Err(Unsealed::Damaged(format!("{} unexpected bytes after the checksum", has - wants)));
     }
     let body = usize::try_from(length).ok().and_then(|length| take_bytes(&mut input, length).ok()).ok_or_else(too_short)?;
     let checksum = u64::take(&mut input).map_err(|_| too_short())?;
     if xxh64(body, 0) != checksum {
-        return Err(Unsealed::Damaged("its checksum does not agree".to_owned()));
+        return Err(Unsealed::Damaged("the checksum does not match".to_owned()));
     }
     Ok((written_by, body))
 }

@@ -1,9 +1,8 @@
-//! A trace that is written while its run goes on, so that a long session needs no memory for it.
+//! Writes a trace to disk while the run is in progress, so that a long session does not have to keep its events in memory.
 //!
-//! The events lie in a temporary file. [`TraceStream::save`] copies them into a trace file behind their head, which is known only then:
-//! the source lines, the number of events, and the names of processes that came later than the first event.
-//!
-//! Called by: `serve`.
+//! The events are stored in a temporary file. [`TraceStream::save`] writes the header of a trace file and then copies the events
+//! after it. The header cannot be written earlier, because it contains the source locations, the number of events and the names of
+//! processes that joined after the first event.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Read as _, Seek as _, SeekFrom, Write as _};
@@ -20,12 +19,12 @@ use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::sorted::SortedMap;
 use tribunal_model::time::{Instant, Trail};
 
-/// The events of a run so far, in a temporary file.
+/// The events of a run so far, stored in a temporary file.
 #[derive(Debug)]
 pub struct TraceStream {
     path: PathBuf,
     file: BufWriter<File>,
-    /// The first event, which is written anew with each save.
+    /// The first event, which is rewritten on each save.
     first: Option<(Event, u16)>,
     sources: Vec<Source>,
     by_address: SortedMap<usize, u16>,
@@ -34,11 +33,11 @@ pub struct TraceStream {
     bytes: u64,
     bytes_max: u64,
     buffer: Vec<u8>,
-    /// Events are missing from here on: the file is full, or could not be written.
+    /// Whether the stream has stopped accepting events because the file reached its size limit or could not be written.
     is_closed: bool,
 }
 
-/// A new file. One process may serve several clusters, each with a stream of its own.
+/// Creates a new temporary file. One process may serve several clusters, each with a separate stream.
 fn temporary_file() -> io::Result<(PathBuf, File)> {
     for number in 0..=u16::MAX {
         let path = std::env::temp_dir().join(format!("tribunal-{}-{number}.events", std::process::id()));
@@ -51,7 +50,7 @@ fn temporary_file() -> io::Result<(PathBuf, File)> {
 }
 
 impl TraceStream {
-    /// A stream that takes at most `bytes_max` bytes. Errors: the temporary file cannot be made.
+    /// Creates a stream that stores at most `bytes_max` bytes. Returns an error if the temporary file cannot be created.
     pub fn create(bytes_max: u64) -> io::Result<Self> {
         let (path, file) = temporary_file()?;
         Ok(Self {
@@ -69,13 +68,13 @@ impl TraceStream {
         })
     }
 
-    /// Whether it takes more events.
+    /// Returns whether the stream still accepts events.
     #[must_use]
     pub fn is_open(&self) -> bool {
         !self.is_closed
     }
 
-    /// Takes the next event, and the line of source that emitted it.
+    /// Records the next event and the source location that emitted it.
     pub fn observe(&mut self, event: &Event, line: &'static Location<'static>) {
         if self.is_closed {
             return;
@@ -89,7 +88,7 @@ impl TraceStream {
         event.put(&mut self.buffer);
         source.put(&mut self.buffer);
         self.bytes += self.buffer.len() as u64;
-        // A trace without a part in the middle is none, so a full disk ends it like its limit does.
+        // A trace with a gap would be invalid, so a write error closes the stream just as the size limit does.
         self.is_closed = self.file.write_all(&self.buffer).is_err() || self.bytes > self.bytes_max;
         self.buffer.clear();
     }
@@ -102,14 +101,14 @@ impl TraceStream {
         })
     }
 
-    /// Writes the events so far as a trace of this run. Errors: [`TraceError::Unwritable`].
+    /// Writes the events so far to a trace file for `run`. Returns [`TraceError::Unwritable`] on failure.
     pub fn save(&mut self, path: &Path, run: RunFacts) -> Result<(), TraceError> {
         self.write_to(path, run).map_err(|why| unwritable(path, &why))
     }
 
     fn write_to(&mut self, path: &Path, run: RunFacts) -> io::Result<()> {
         self.file.flush()?;
-        let Some((first, source)) = &self.first else { return Err(io::Error::other("no event has happened yet")) };
+        let Some((first, source)) = &self.first else { return Err(io::Error::other("no events have been recorded yet")) };
         let (started, ended) = ends(first, self.count, self.last, run);
         let mut out = SealedFile::create(path, KIND, super::PROGRAM)?;
         let mut head = Vec::new();
@@ -136,7 +135,8 @@ impl TraceStream {
     }
 }
 
-/// The first and the last event of a trace whose run goes on: `first` was told of fewer processes, and `count` events have happened.
+/// Builds the first and last events for the trace of an unfinished run. The first event is rebuilt from `run`, because the original
+/// `first` may list fewer processes. `count` is the number of events so far.
 #[must_use]
 pub fn ends(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, Event) {
     let started = Event { fact: Fact::World(WorldFact::RunStarted { run: Arc::new(run) }), ..first.clone() };
@@ -147,7 +147,7 @@ pub fn ends(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, 
 
 impl Drop for TraceStream {
     fn drop(&mut self) {
-        // Nothing can be done about a file that stays.
+        // Ignore errors, because nothing can be done if the file cannot be removed.
         drop(fs::remove_file(&self.path));
     }
 }

@@ -1,8 +1,6 @@
-//! A kept run: its events, and for each the line of source that emitted it.
+//! A recorded run, which consists of its events and the source location that emitted each event.
 //!
 //! Invariant: `events[k].step` is `k`.
-//!
-//! Called by: `watch`, `explain`, `check`, `diff`, `export`, the verdict of a loss.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,12 +10,12 @@ use tribunal_model::event::{Event, Fact, Names, RunFacts, WorldFact};
 use tribunal_model::ids::Step;
 use tribunal_model::time::Instant;
 
-/// A line of source.
+/// A location in the source code.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Source {
-    /// As the compiler was given it.
+    /// The file path, as it was passed to the compiler.
     pub file: String,
-    /// From 1.
+    /// The line number, starting at 1.
     pub line: u32,
 }
 
@@ -31,15 +29,15 @@ impl fmt::Display for Source {
 pub struct Trace {
     /// All events, in order.
     pub events: Vec<Event>,
-    /// The distinct lines of source that emitted them.
+    /// The distinct source locations that emitted the events.
     pub sources: Vec<Source>,
-    /// For every event the index of its line in `sources`.
+    /// The index into `sources` for each event.
     pub source_of: Vec<u16>,
     /// The hash after every 1,000 events.
     pub checkpoints: Vec<u64>,
     /// The hash of all events.
     pub hash: u64,
-    /// The version of the program that recorded it.
+    /// The version of the program that recorded the trace.
     pub written_by: String,
 }
 
@@ -49,14 +47,14 @@ impl Trace {
         event_at(&self.events, step)
     }
 
-    /// The line of source that emitted the event at a step.
+    /// Returns the source location that emitted the event at `step`.
     #[must_use]
     pub fn source(&self, step: Step) -> Option<&Source> {
         let index = *self.source_of.get(usize::try_from(step.0).ok()?)?;
         self.sources.get(usize::from(index))
     }
 
-    /// What is needed to repeat the run.
+    /// Returns the information needed to reproduce the run.
     #[must_use]
     pub fn run(&self) -> Option<&Arc<RunFacts>> {
         match &self.events.first()?.fact {
@@ -65,25 +63,25 @@ impl Trace {
         }
     }
 
-    /// The names of its processes and topics.
+    /// Returns the names of the run's processes and topics.
     #[must_use]
     pub fn names(&self) -> Names {
         Names::of(&self.events)
     }
 
-    /// Whether it was recorded to its end.
+    /// Returns whether the run was recorded to its end.
     #[must_use]
     pub fn is_whole(&self) -> bool {
         matches!(self.events.last().map(|event| &event.fact), Some(Fact::World(WorldFact::RunEnded { .. })))
     }
 
-    /// The last step; `None` when nothing was kept.
+    /// Returns the last step, or `None` if no events were retained.
     #[must_use]
     pub fn last(&self) -> Option<Step> {
         self.events.last().map(|event| event.step)
     }
 
-    /// The last step at or before a time; the first step when all are later.
+    /// Returns the last step at or before `time`, or the first step if every event is later.
     #[must_use]
     pub fn step_at(&self, time: Instant) -> Step {
         let later = self.events.partition_point(|event| event.at <= time);

@@ -1,9 +1,8 @@
-//! What stood in the way of a call: a server that was down or stood still, a cut link, a disk that stalled, a message that was lost.
+//! Finds the problem that made a client call fail. The problem can be a server that was down or paused, a link failure, a stalled
+//! disk or a lost message.
 //!
-//! A time-out is no message, and neither is a lost connection: no event leads from them to the crash. It is looked for among the servers that
-//! the client had asked, and those that they wait for.
-//!
-//! Called by: [`super::cause`].
+//! Timeouts and lost connections are not messages, so no chain of events leads from them back to the failure. This module therefore
+//! searches the servers that the client contacted and the servers that those depend on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,20 +10,21 @@ use tribunal_model::event::{ClientFact, CloseReason, ControllerFact, DiskFault, 
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// How far back the beginning of a call is looked for that no event tells of: the default of `request.timeout.ms`.
+/// The assumed duration of a call whose start has no event. The value is the default for `request.timeout.ms`.
 const CALL_MAX: Duration = Duration(30_000_000);
 
-/// The trouble behind a failed call or a lost connection; `None` for other events, and where none is found.
+/// Returns the step of the problem that caused a failed call or a lost connection. Returns `None` for other events, or if no
+/// problem is found.
 pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
     let before = events.get(..usize::try_from(event.step.0).ok()?)?;
     match &event.fact {
-        // The client may learn of a crash when the server runs again.
+        // The client may notice a crash only after the server has restarted.
         Fact::Network(NetworkFact::ConnectionClosed { server, why: CloseReason::Reset | CloseReason::SetupTimedOut, .. }) => {
             latest(before, &BTreeSet::from([event.process, *server]), Instant::ZERO)
         }
         Fact::Client(fact) => {
             let partition = failed(fact)?;
-            // The answer, or the end of the connection, explains it.
+            // If a response or a closed connection triggered the failure, that event already explains the failure.
             let cause = event.trail.cause.some().and_then(|step| before.get(usize::try_from(step.0).ok()?));
             if let Some(Fact::Network(NetworkFact::ConnectionClosed { .. } | NetworkFact::MessageDelivered { .. })) =
                 cause.map(|cause| &cause.fact)
@@ -38,7 +38,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
     }
 }
 
-/// Whether a fact is a failed call: then the partition that it was about, if there is one.
+/// Returns `None` if the event is not a failed call. Otherwise, returns the call's partition, if it has one.
 fn failed(fact: &ClientFact) -> Option<Option<TopicPartition>> {
     match fact {
         ClientFact::SendUnknown { partition, .. } | ClientFact::SendFailed { partition, .. } => Some(Some(*partition)),
@@ -65,7 +65,8 @@ fn begin_of(before: &[Event], event: &Event, fact: &ClientFact) -> Instant {
     begun.unwrap_or(Instant(event.at.0.saturating_sub(CALL_MAX.0)))
 }
 
-/// The client, the servers that it asked since then, and those that the leader of the partition waits for.
+/// Returns the client, the servers that the client has contacted since `since`, and the ISR members that the partition leader waits
+/// for.
 fn involved(before: &[Event], client: ProcessId, partition: Option<TopicPartition>, since: Instant) -> BTreeSet<ProcessId> {
     let recent = before.iter().rev().take_while(|event| event.at >= since);
     let asked = recent.filter(|event| event.process == client).filter_map(|event| match &event.fact {
@@ -81,9 +82,9 @@ fn involved(before: &[Event], client: ProcessId, partition: Option<TopicPartitio
     involved
 }
 
-/// The latest trouble of these processes that was not over by `since`.
+/// Returns the step of the most recent problem that affected the `involved` processes and had not ended before `since`.
 fn latest(before: &[Event], involved: &BTreeSet<ProcessId>, since: Instant) -> Option<Step> {
-    // When each of them was well again, and each link was whole. Events are looked at from the last to the first.
+    // Track when each process and each link recovered. The events are scanned from newest to oldest.
     let mut well: BTreeMap<ProcessId, Instant> = BTreeMap::new();
     let mut whole: BTreeMap<(ProcessId, ProcessId), Instant> = BTreeMap::new();
     let lasted = |end: Option<&Instant>| end.is_none_or(|end| *end >= since);

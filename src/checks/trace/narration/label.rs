@@ -1,4 +1,5 @@
-//! Messages and events in two or three words. Each text has alternatives, the longest first: the view takes the first that fits.
+//! Short labels for messages and events. Each label has several alternatives, ordered from longest to shortest, and a view uses the
+//! first alternative that fits.
 
 use crate::trace::{Names, fold};
 use tribunal_model::event::{
@@ -7,22 +8,22 @@ use tribunal_model::event::{
 };
 use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 
-/// How many events before a sending are searched for the records that it carries.
+/// The number of preceding events to search for the records that a message carries.
 const SEARCHED: u32 = 512;
-/// The longest key, in characters.
+/// The maximum displayed length of a key, in characters.
 const KEY: usize = 10;
 
-/// What the texts use besides the event.
+/// The data that a label can use in addition to the event.
 #[derive(Clone, Copy)]
 pub struct LabelContext<'a> {
     pub events: &'a [Event],
     pub names: &'a Names,
-    /// Whether a text has to say which partition it is about.
+    /// Whether labels must name their partition.
     pub names_partition: bool,
 }
 
 impl<'a> LabelContext<'a> {
-    /// Adds the partition to the longest alternative, if there are several.
+    /// Prepends an alternative that includes the partition name, if labels must name their partition.
     fn about(self, partition: Option<TopicPartition>, mut words: Vec<String>) -> Vec<String> {
         if self.names_partition
             && let (Some(partition), Some(first)) = (partition, words.first())
@@ -33,18 +34,18 @@ impl<'a> LabelContext<'a> {
         words
     }
 
-    /// The last events before a step, from the latest to the earliest.
+    /// Returns the events shortly before a step, from newest to oldest.
     fn before(self, step: Step) -> impl Iterator<Item = &'a Event> {
         (step.0.saturating_sub(SEARCHED)..step.0).rev().filter_map(move |step| event_at(self.events, Step(step)))
     }
 }
 
-/// `7`, or `3-7`; both offsets are included.
+/// Formats an inclusive range of offsets as `7` or `3-7`.
 fn range(first: Offset, last: Offset) -> String {
     if first == last { first.to_string() } else { format!("{first}-{last}") }
 }
 
-/// A message, for the line between two processes.
+/// Returns the labels for a message, which are drawn on the arrow between two processes.
 #[must_use]
 pub fn message(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Vec<String> {
     if let Some(error) = message.error {
@@ -59,20 +60,20 @@ pub fn message(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -
         (ApiKey::Fetch, _, _) if message.partition == Some(TopicPartition::METADATA) => {
             vec![if message.is_response { "metadata" } else { "fetch metadata" }.to_owned(), "meta".to_owned()]
         }
-        // A fetch is for several partitions, and this is only the first of them.
+        // A fetch can cover several partitions, and the trace records only the first.
         (ApiKey::Fetch, is_response, _) if message.partition.is_some_and(|first| is_internal(&ctx.names.topic(first.topic))) => {
-            return vec![if is_response { "answer" } else { "fetch" }.to_owned()];
+            return vec![if is_response { "response" } else { "fetch" }.to_owned()];
         }
         (ApiKey::Fetch, false, Some(offset)) => vec![format!("fetch {offset}"), "fetch".to_owned()],
         (ApiKey::Fetch, true, Some(end)) if message.diverging.is_some() => {
-            vec![format!("diverged at {end}"), format!("until {end}")]
+            vec![format!("diverged at {end}"), format!("ends at {end}")]
         }
         (ApiKey::Fetch, true, Some(base)) if message.batches > 0 => match last_of(sending, message, base, ctx) {
-            Some(last) if last == base => vec![format!("record {base}"), format!("rec {base}")],
-            Some(last) => vec![format!("records {}", range(base, last)), range(base, last)],
-            None => vec![format!("records {base}…"), format!("{base}…")],
+            Some(last) if last == base => vec![format!("offset {base}"), format!("rec {base}")],
+            Some(last) => vec![format!("offsets {}", range(base, last)), range(base, last)],
+            None => vec![format!("offsets {base}…"), format!("{base}…")],
         },
-        (ApiKey::Fetch, true, Some(end)) => vec![format!("nothing new, HW {end}"), format!("HW {end}")],
+        (ApiKey::Fetch, true, Some(end)) => vec![format!("no records, HW {end}"), format!("HW {end}")],
         (api, is_response, _) => {
             let ok = if is_response { " ok" } else { "" };
             return [api.text(), short(api)].into_iter().map(|name| format!("{name}{ok}")).collect();
@@ -90,7 +91,7 @@ fn short(api: ApiKey) -> &'static str {
         ApiKey::OffsetFetch | ApiKey::ListOffsets => "offsets",
         ApiKey::FindCoordinator => "find",
         ApiKey::BrokerRegistration => "register",
-        ApiKey::BrokerHeartbeat | ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat => "alive",
+        ApiKey::BrokerHeartbeat | ApiKey::Heartbeat | ApiKey::ConsumerGroupHeartbeat => "beat",
         ApiKey::AlterPartition => "new ISR",
         ApiKey::OffsetForLeaderEpoch => "epoch end",
         ApiKey::CreateTopics => "create",
@@ -99,7 +100,7 @@ fn short(api: ApiKey) -> &'static str {
     }
 }
 
-/// The key of the first record that a produce request carries, with `…` if there are more.
+/// Returns the key of the first record in a produce request, followed by `…` if the request has more records.
 fn keys_of(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Option<String> {
     let partition = message.partition?;
     let cause = sending.trail.cause.some()?;
@@ -117,7 +118,7 @@ fn keys_of(sending: &Event, message: &MessageFacts, ctx: LabelContext<'_>) -> Op
     Some(if first.is_some() { format!("{key}…") } else { key })
 }
 
-/// The last record of a fetched batch, if its sender has appended it shortly before.
+/// Returns the last offset of a fetched batch, if the sender appended that batch recently.
 fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelContext<'_>) -> Option<Offset> {
     if message.batches != 1 {
         return None;
@@ -132,7 +133,7 @@ fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelCont
     })
 }
 
-/// An event in the lane of its process.
+/// Returns the labels for an event, which are drawn in the lane of the event's process.
 #[must_use]
 pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     let words = match &event.fact {
@@ -155,11 +156,11 @@ pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     }
 }
 
-/// The sign of an event.
+/// Returns the symbol for an event.
 #[must_use]
 pub fn mark(event: &Event, ctx: LabelContext<'_>) -> Mark {
     match &event.fact {
-        // Their texts search for the record's key, which takes long.
+        // Avoid formatting these events, because searching for their record keys is slow.
         Fact::Client(ClientFact::SendAcknowledged { .. } | ClientFact::PollReturned { .. }) => Mark::Received,
         _ => event.text(ctx.names, ctx.events).mark,
     }
@@ -171,7 +172,7 @@ fn log(fact: &LogFact) -> Option<Vec<String>> {
             let records = range(batch.base, batch.last);
             vec![format!("append {records}"), format!("+{records}")]
         }
-        LogFact::LogTruncated { from, to, .. } => vec![format!("truncate {from} → {to}"), format!("cut to {to}")],
+        LogFact::LogTruncated { from, to, .. } => vec![format!("truncate {from} → {to}"), format!("trunc {to}")],
         LogFact::LogRecovered { recovery } => vec![format!("recovers, LEO {}", recovery.end), format!("LEO {}", recovery.end)],
         _ => return None,
     })
@@ -179,18 +180,20 @@ fn log(fact: &LogFact) -> Option<Vec<String>> {
 
 fn replica(fact: &ReplicaFact) -> Option<Vec<String>> {
     Some(match fact {
-        ReplicaFact::BecameLeader { epoch, .. } => vec![format!("leads in {epoch}"), format!("leads {epoch}")],
+        ReplicaFact::BecameLeader { epoch, .. } => {
+            vec![format!("leads in epoch {epoch}", epoch = epoch.0), format!("leads {epoch}")]
+        }
         ReplicaFact::BecameFollower { leader: Some(leader), .. } => vec![format!("follows {leader}")],
         ReplicaFact::BecameFollower { leader: None, .. } => vec!["no leader".to_owned()],
         ReplicaFact::HighWatermarkAdvanced { new, .. } | ReplicaFact::HighWatermarkLearned { new, .. } => {
             vec![format!("HW → {new}")]
         }
         ReplicaFact::FollowerProgressed { follower, end, .. } => {
-            vec![format!("{follower} has all below {end}"), format!("{follower} at {end}")]
+            vec![format!("{follower} fetches at {end}"), format!("{follower} at {end}")]
         }
         ReplicaFact::IsrProposed { isr, .. } => vec![format!("proposes ISR {isr}"), format!("ISR {isr}?")],
         ReplicaFact::IsrAdopted { isr, .. } => vec![format!("ISR {isr}")],
-        ReplicaFact::RequestRefused { code, .. } => vec![format!("refuses: {}", code.name()), "refuses".to_owned()],
+        ReplicaFact::RequestRefused { code, .. } => vec![format!("rejects: {}", code.name()), "rejects".to_owned()],
         ReplicaFact::ProduceCommitted { base, last, .. } => {
             vec![format!("committed {}", range(*base, *last)), "committed".to_owned()]
         }
@@ -205,9 +208,9 @@ fn client(fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
             vec![format!("send {key}")]
         }
         ClientFact::SendAcknowledged { offset: Some(offset), .. } => {
-            vec![format!("acknowledged: {offset}"), format!("acked {offset}"), "acked".to_owned()]
+            vec![format!("acked at offset {offset}"), format!("acked {offset}"), "acked".to_owned()]
         }
-        ClientFact::SendAcknowledged { offset: None, .. } => vec!["no answer needed".to_owned(), "sent".to_owned()],
+        ClientFact::SendAcknowledged { offset: None, .. } => vec!["no ack needed".to_owned(), "sent".to_owned()],
         ClientFact::SendUnknown { code, .. } => vec![format!("unknown: {}", code.name()), "unknown".to_owned()],
         ClientFact::SendFailed { code, .. } | ClientFact::SendRefused { code, .. } => {
             vec![format!("failed: {}", code.name()), "failed".to_owned()]
@@ -224,15 +227,15 @@ fn client(fact: &ClientFact, ctx: LabelContext<'_>) -> Option<Vec<String>> {
         },
         ClientFact::CommitAnswered { code: None, .. } => vec!["committed".to_owned()],
         ClientFact::CommitAnswered { code: Some(code), .. } => {
-            vec![format!("commit failed: {}", code.name()), "no commit".to_owned()]
+            vec![format!("commit failed: {}", code.name()), "failed".to_owned()]
         }
         ClientFact::PositionSet { offset, .. } => vec![format!("reads from {offset}"), format!("start {offset}")],
-        ClientFact::GroupJoined { .. } => vec!["has joined".to_owned(), "joined".to_owned()],
+        ClientFact::GroupJoined { .. } => vec!["joins the group".to_owned(), "joins".to_owned()],
         ClientFact::GroupLeft { .. } => vec!["leaves".to_owned()],
-        ClientFact::MembershipLost { .. } => vec!["no longer a member".to_owned(), "is out".to_owned()],
+        ClientFact::MembershipLost { .. } => vec!["no longer a member".to_owned(), "removed".to_owned()],
         ClientFact::PollOverdue { .. } => vec!["polled too late".to_owned(), "too late".to_owned()],
         ClientFact::PartitionsAssigned { partitions, .. } => owned("owns", partitions, ctx),
-        ClientFact::PartitionsRevoked { partitions, .. } => owned("gives up", partitions, ctx),
+        ClientFact::PartitionsRevoked { partitions, .. } => owned("revokes", partitions, ctx),
         ClientFact::PartitionsLost { partitions, .. } => owned("loses", partitions, ctx),
         _ => return None,
     })
@@ -247,14 +250,16 @@ fn owned(verb: &str, partitions: &[TopicPartition], ctx: LabelContext<'_>) -> Ve
 fn controller(fact: &ControllerFact) -> Option<Vec<String>> {
     Some(match fact {
         ControllerFact::LeaderElected { leader: Some(leader), epoch, .. } => {
-            vec![format!("elects {leader} ({epoch})"), format!("elects {leader}")]
+            vec![format!("elects {leader} (epoch {epoch})", epoch = epoch.0), format!("elects {leader}")]
         }
         ControllerFact::LeaderElected { leader: None, .. } => vec!["no leader".to_owned()],
         ControllerFact::BrokerFenced { broker, .. } => vec![format!("fences {broker}")],
-        ControllerFact::BrokerUnfenced { broker, .. } => vec![format!("unfences {broker}"), format!("{broker} is in")],
+        ControllerFact::BrokerUnfenced { broker, .. } => vec![format!("unfences {broker}"), format!("{broker} active")],
         ControllerFact::UncleanShutdownFound { broker, .. } => vec![format!("{broker} leaves every ISR"), format!("{broker} out")],
         ControllerFact::TopicCreated { topic } => vec![format!("creates {}", topic.name), "creates".to_owned()],
-        ControllerFact::ControllerActivated { epoch } => vec![format!("active controller ({epoch})"), "active".to_owned()],
+        ControllerFact::ControllerActivated { epoch } => {
+            vec![format!("active in epoch {epoch}", epoch = epoch.0), "active".to_owned()]
+        }
         ControllerFact::ControllerDeactivated { .. } => vec!["no longer active".to_owned(), "inactive".to_owned()],
         _ => return None,
     })
@@ -262,7 +267,9 @@ fn controller(fact: &ControllerFact) -> Option<Vec<String>> {
 
 fn raft(fact: &RaftFact) -> Option<Vec<String>> {
     Some(match fact {
-        RaftFact::QuorumLeaderElected { epoch } => vec![format!("leads the quorum ({epoch})"), format!("leads {epoch}")],
+        RaftFact::QuorumLeaderElected { epoch } => {
+            vec![format!("leads quorum, epoch {epoch}", epoch = epoch.0), format!("leads {epoch}")]
+        }
         RaftFact::QuorumLeaderResigned { .. } => vec!["resigns".to_owned()],
         RaftFact::QuorumRoleChanged { role: QuorumRole::Candidate, .. } => vec!["candidate".to_owned()],
         RaftFact::QuorumRoleChanged { role: QuorumRole::Prospective, .. } => vec!["pre-votes".to_owned()],
@@ -270,7 +277,7 @@ fn raft(fact: &RaftFact) -> Option<Vec<String>> {
         RaftFact::VoteCast { candidate, .. } => {
             vec![format!("votes for {}", candidate.voter), format!("votes {}", candidate.voter)]
         }
-        RaftFact::VoteRefused { .. } => vec!["refuses its vote".to_owned(), "no vote".to_owned()],
+        RaftFact::VoteRefused { .. } => vec!["rejects the vote".to_owned(), "no vote".to_owned()],
         _ => return None,
     })
 }
@@ -285,7 +292,7 @@ fn group(fact: &GroupFact) -> Option<Vec<String>> {
         GroupFact::MemberFenced { member, .. } => vec![format!("fences {member}"), "fences".to_owned()],
         GroupFact::AssignmentDecided { assignment, .. } => vec![format!("assignment {}", assignment.epoch), "assigns".to_owned()],
         GroupFact::OffsetCommitted { offset, .. } => vec![format!("stores offset {offset}"), format!("stores {offset}")],
-        GroupFact::CommitRefused { .. } => vec!["refuses the commit".to_owned(), "refuses".to_owned()],
+        GroupFact::CommitRefused { .. } => vec!["rejects the commit".to_owned(), "rejects".to_owned()],
         _ => return None,
     })
 }
@@ -297,12 +304,13 @@ fn world(fact: &WorldFact) -> Option<Vec<String>> {
         WorldFact::ProcessStarted { incarnation } => vec![if incarnation.0 > 1 { "restarts" } else { "starts" }.to_owned()],
         WorldFact::ProcessPaused {} => vec!["is paused".to_owned(), "paused".to_owned()],
         WorldFact::ProcessResumed {} => vec!["resumes".to_owned()],
-        WorldFact::ProcessStopped { .. } => vec!["has shut down".to_owned(), "stopped".to_owned()],
+        WorldFact::ProcessStopped { .. } => vec!["shuts down".to_owned(), "stopped".to_owned()],
         _ => return None,
     })
 }
 
-/// Several events of a kind by one process: `24 × send`. `last` is the text of the last one.
+/// Returns the labels for several events of the same kind in one process, such as `24 × send`. `last` holds the labels of the last
+/// event.
 #[must_use]
 pub fn several(count: usize, last: &[String]) -> Vec<String> {
     let verbs = last.iter().filter_map(|words| words.split([' ', ':']).next());
@@ -312,7 +320,7 @@ pub fn several(count: usize, last: &[String]) -> Vec<String> {
     verbs.iter().map(|verb| format!("{count} × {verb}")).chain(shortest).collect()
 }
 
-/// What a process is in the heading of its lane.
+/// Returns the role shown in the heading of a process's lane.
 #[must_use]
 pub fn role(process: ProcessId, is_producer: bool) -> &'static str {
     match process {

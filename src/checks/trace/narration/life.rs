@@ -1,9 +1,8 @@
-//! The life of one record: sent, appended, copied, committed, acknowledged, read, its offset committed, and removed.
+//! The history of one record, which covers how the record was sent, appended, replicated, committed, acknowledged, consumed and
+//! removed.
 //!
-//! Invariant: a record is identified by its offset and its content. An offset that was truncated and written again has another
-//! record, whose life is another one.
-//!
-//! Called by: the screen, `explain --follow`.
+//! Invariant: a record is identified by both its offset and its content. If an offset is truncated and rewritten, the new record
+//! has a separate history.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -14,35 +13,38 @@ use tribunal_model::ids::{
     Digest, Incarnation, LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, SendId, Step, TopicPartition,
 };
 
-/// A record that a leader has appended.
+/// Identifies a record that a leader has appended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordId {
     pub partition: TopicPartition,
     pub offset: Offset,
-    /// The epoch of the leader that appended it.
+    /// The epoch of the leader that appended the record.
     pub epoch: LeaderEpoch,
-    /// Of key and value.
+    /// A digest of the key and the value.
     pub digest: Digest,
 }
 
-/// A step of a record's life, in one sentence.
+/// One step in a record's history, described in one sentence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Moment {
     pub step: Step,
     pub text: String,
 }
 
-/// Why a text names no record of a run.
+/// The reason why a record reference matches no record in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
-    #[error("this is not a record: write a partition and an offset, orders-0@1, or a key, key=E")]
+    #[error("invalid record reference: expected a partition and an offset (orders-0@1) or a key (key=E)")]
     Form,
-    #[error("no leader appended this record in this run")]
+    #[error("no leader appended a matching record in this run")]
     Missing,
 }
 
-/// The records that a text names: `orders-0@4`, `orders-0@4/e1` for the one written in that epoch, or `key=E`. At least one, the oldest
-/// first: an offset can be written again after a truncation, and a key can return.
+/// Returns the records that match a reference, oldest first. The reference can be an offset (`orders-0@4`), an offset written in a
+/// specific epoch (`orders-0@4/e1`) or a key (`key=E`).
+///
+/// Several records can match, because an offset can be rewritten after a truncation and a key can be reused. Returns an error if
+/// the reference is invalid or matches no record.
 pub fn find(events: &[Event], names: &Names, text: &str) -> Result<Vec<RecordId>, RecordError> {
     let found: Vec<RecordId> = if let Some(key) = text.strip_prefix("key=") {
         with_key(events, key.as_bytes())
@@ -52,7 +54,7 @@ pub fn find(events: &[Event], names: &Names, text: &str) -> Result<Vec<RecordId>
             offset_and_epoch.split_once("/e").map_or((offset_and_epoch, None), |(offset, epoch)| (offset, Some(epoch)));
         let offset = Offset(offset.parse().map_err(|_| RecordError::Form)?);
         let epoch = epoch.map(str::parse).transpose().map_err(|_| RecordError::Form)?.map(LeaderEpoch);
-        // By name: a topic that is deleted and created again has another id.
+        // Match partitions by name, because a recreated topic has a different ID.
         let is_meant = |record: &RecordId| record.offset == offset && epoch.is_none_or(|epoch| record.epoch == epoch);
         let at_offset = appended(events).map(|(record, _)| record).filter(is_meant);
         at_offset.filter(|record| names.partition(record.partition) == partition).collect()
@@ -60,7 +62,7 @@ pub fn find(events: &[Event], names: &Names, text: &str) -> Result<Vec<RecordId>
     if found.is_empty() { Err(RecordError::Missing) } else { Ok(found) }
 }
 
-/// The records that were ever appended at an offset, the oldest first.
+/// Returns all records that were ever appended at an offset, oldest first.
 #[must_use]
 pub fn at_offset(events: &[Event], partition: TopicPartition, offset: Offset) -> Vec<RecordId> {
     appended(events)
@@ -69,7 +71,7 @@ pub fn at_offset(events: &[Event], partition: TopicPartition, offset: Offset) ->
         .collect()
 }
 
-/// The records with this key, in the order in which they were appended.
+/// Returns the records with the given key, in the order in which they were appended.
 #[must_use]
 pub fn with_key(events: &[Event], key: &[u8]) -> Vec<RecordId> {
     appended(events).filter(|(_, known)| known.is_some_and(|known| known == key)).map(|(record, _)| record).collect()
@@ -88,7 +90,7 @@ fn appended(events: &[Event]) -> impl Iterator<Item = (RecordId, Option<&[u8]>)>
     })
 }
 
-/// The life of a record, in order. `events` are all events of the run.
+/// Returns a record's history in chronological order. `events` must contain all events of the run.
 #[must_use]
 pub fn life(events: &[Event], record: RecordId, names: &Names) -> Vec<Moment> {
     let mut life = Life {
@@ -109,7 +111,7 @@ pub fn life(events: &[Event], record: RecordId, names: &Names) -> Vec<Moment> {
     life.moments
 }
 
-/// A send. A producer that starts again counts anew, so its life is part of the name.
+/// Identifies a send. A restarted producer reuses send IDs, so the identity includes the producer's incarnation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Sent {
     producer: ProcessId,
@@ -117,7 +119,7 @@ struct Sent {
     send: SendId,
 }
 
-/// The present life of each process.
+/// The current incarnation of each process.
 #[derive(Default)]
 struct Lives(SortedMap<ProcessId, Incarnation>);
 
@@ -133,8 +135,8 @@ impl Lives {
     }
 }
 
-/// The send that the record comes from. Its acknowledgement names the offset; without one it is the last send of this content before
-/// the record was appended.
+/// Returns the send that produced a record. An acknowledged send is matched by its offset. Otherwise, the result is the last send
+/// with the same content before the record was appended.
 fn send_of(events: &[Event], record: RecordId) -> Option<Sent> {
     let mut last = None;
     let mut is_appended = false;
@@ -169,14 +171,14 @@ fn has(batch: &BatchFacts, record: RecordId) -> bool {
 struct Life<'a> {
     record: RecordId,
     names: &'a Names,
-    /// The servers whose log has it.
+    /// The servers whose logs contain the record.
     holders: SortedSet<ProcessId>,
-    /// The groups that have committed an offset after it.
+    /// Whether each group's committed offset is past the record.
     committed_by: SortedMap<GroupId, bool>,
     is_committed: bool,
-    /// The producers with an open transaction in the partition, each with its epoch.
+    /// The producers that have an open transaction in the partition, each with its epoch.
     open: SortedMap<ProducerId, ProducerEpoch>,
-    /// The producer whose transaction has the record, until it ends.
+    /// The producer whose open transaction contains the record, if any.
     transaction: Option<ProducerId>,
     lives: Lives,
     moments: Vec<Moment>,
@@ -188,7 +190,7 @@ impl Life<'_> {
         match &event.fact {
             Fact::Client(fact) => self.observe_client(event, fact, send),
             Fact::Log(fact) => self.observe_log(event, fact),
-            // Only a leader that has the record: another one may commit another record at its offset.
+            // Consider only a leader that has the record, because another leader may commit a different record at the same offset.
             Fact::Replica(ReplicaFact::HighWatermarkAdvanced { partition, old, new, .. })
                 if *partition == self.record.partition
                     && self.holders.contains(&event.process)
@@ -197,17 +199,20 @@ impl Life<'_> {
             {
                 self.is_committed = true;
                 let effect = if self.transaction.is_some() {
-                    "the record is replicated, and consumers with read_committed wait for the end of its transaction"
+                    "the record is replicated, but read_committed consumers must wait until its transaction ends"
                 } else {
-                    "the record is committed, and consumers may read it"
+                    "the record is committed and visible to consumers"
                 };
-                self.add(event, &format!("advances the high watermark to {new}: {effect}"));
+                self.add(event, &format!("advances the high watermark to {new}, so {effect}"));
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) if *partition == self.record.partition => {
                 let is_after = *offset > self.record.offset;
-                // A group can be rewound and pass the record again, which is shown again.
+                // A group can be rewound and then pass the record again, which adds another entry to the history.
                 if self.committed_by.insert(group.clone(), is_after) != Some(is_after) && is_after {
-                    self.add(event, &format!("stores offset {offset} for group {group}: it continues after the record"));
+                    self.add(
+                        event,
+                        &format!("commits offset {offset} for group {group}, so the group will resume after the record"),
+                    );
                 }
             }
             _ => {}
@@ -226,38 +231,36 @@ impl Life<'_> {
                         .map_or_else(|| none.to_owned(), |bytes| format!("\"{}\"", String::from_utf8_lossy(bytes).escape_debug()))
                 };
                 let (key, value) = (text(&record.key, "none"), text(&record.value, "none (a tombstone)"));
-                format!("sends it to {name} with {}: key {key}, value {value}", acks.text())
+                format!("sends the record to {name} with {} (key {key}, value {value})", acks.text())
             }
             ClientFact::SendRetried { partition: of_batch, first, records, code } if *of_batch == partition => {
-                // A retry repeats a whole batch, which its first send identifies.
+                // A retry resends a whole batch, which is identified by its first send.
                 let Some(Sent { send, .. }) = of.filter(|of| *of == self.lives.sent(event, of.send)) else { return };
                 if !(first.0..first.0.saturating_add(*records)).contains(&send.0) {
                     return;
                 }
-                format!("sends it again after {}", code.name())
+                format!("resends the record after {}", code.name())
             }
-            ClientFact::SendAcknowledged { send, .. } if is_send(*send) => {
-                "learns that it is stored: it is acknowledged".to_owned()
-            }
+            ClientFact::SendAcknowledged { send, .. } if is_send(*send) => "receives the acknowledgment for the record".to_owned(),
             ClientFact::SendUnknown { send, code, .. } if is_send(*send) => {
-                format!("gives up ({}) and cannot know whether it is stored", code.name())
+                format!("stops retrying ({}) without knowing whether the record was written", code.name())
             }
-            ClientFact::SendFailed { send, code, .. } if is_send(*send) => format!("reports it as failed: {}", code.name()),
+            ClientFact::SendFailed { send, code, .. } if is_send(*send) => format!("reports that the send failed: {}", code.name()),
             ClientFact::PollReturned { poll }
                 if poll.partition == partition
                     && poll.records.iter().any(|read| (read.offset, read.digest) == (offset, digest)) =>
             {
-                "reads it".to_owned()
+                "reads the record".to_owned()
             }
             ClientFact::RecordProcessed { partition: of, offset: at, digest: read }
                 if (*of, *at, *read) == (partition, offset, digest) =>
             {
-                "has processed it".to_owned()
+                "finishes processing the record".to_owned()
             }
             ClientFact::RecordGivenUp { partition: of, offset: at, digest: read }
                 if (*of, *at, *read) == (partition, offset, digest) =>
             {
-                "skips it: the write that it made of it was not acknowledged".to_owned()
+                "skips the record, because the output derived from it was not acknowledged".to_owned()
             }
             _ => return,
         };
@@ -272,18 +275,21 @@ impl Life<'_> {
                 self.holders.insert(event.process);
                 let producer = batch.producer.map(|producer| producer.id);
                 let open = producer.and_then(|id| Some((id, self.open.get(&id)?)));
-                let of_transaction = open.map(|(id, epoch)| format!(", in the transaction of producer {id} (epoch {epoch})"));
+                let of_transaction = open.map(|(id, epoch)| format!(", as part of a transaction by producer {id} (epoch {epoch})"));
                 self.transaction = open.map(|(id, _)| id);
                 let of_transaction = of_transaction.unwrap_or_default();
-                self.add(event, &format!("appends it at offset {offset}, in epoch {epoch}{of_transaction}"));
+                self.add(
+                    event,
+                    &format!("appends the record at offset {offset} in epoch {epoch}{of_transaction}", epoch = epoch.0),
+                );
             }
             LogFact::TransactionBegan { partition: of, producer, epoch, first } if *of == partition => {
                 self.open.insert(*producer, *epoch);
-                // The batch with the record was the last that this leader has appended.
+                // The transaction starts with this record only if the leader has just appended the record's batch.
                 let is_first = is_holder && *first <= offset && self.is_just_appended(event);
                 if is_first {
                     self.transaction = Some(*producer);
-                    self.add(event, &format!("begins the transaction of producer {producer} (epoch {epoch}) with it"));
+                    self.add(event, &format!("opens a transaction for producer {producer} (epoch {epoch}) with the record"));
                 }
             }
             LogFact::TransactionEnded { partition: of, producer, epoch, marker, is_committed, .. } if *of == partition => {
@@ -291,60 +297,60 @@ impl Life<'_> {
                 if is_holder && self.transaction == Some(*producer) {
                     self.transaction = None;
                     let (how, effect) = if *is_committed {
-                        ("commits", "consumers with read_committed get it once the marker is committed")
+                        ("commits", "read_committed consumers can read the record once the marker is committed")
                     } else {
-                        ("aborts", "consumers with read_committed skip it")
+                        ("aborts", "read_committed consumers will skip the record")
                     };
-                    let transaction = format!("its transaction (producer {producer}, epoch {epoch})");
-                    self.add(event, &format!("{how} {transaction} with the marker at {marker}: {effect}"));
+                    let transaction = format!("the record's transaction (producer {producer}, epoch {epoch})");
+                    self.add(event, &format!("{how} {transaction} with a marker at offset {marker}, so {effect}"));
                 }
             }
             LogFact::RecordsReplicated { partition: of, from, batch } if *of == partition && has(batch, self.record) => {
                 self.holders.insert(event.process);
-                self.add(event, &format!("copies it from {from}"));
+                self.add(event, &format!("replicates the record from {from}"));
             }
             LogFact::LogRecovered { recovery } if recovery.partition == partition => {
                 match (is_holder, recovery.batches.iter().any(|batch| has(batch, self.record))) {
-                    (true, false) => self.remove(event, "restarts without it: it was not on the disk"),
-                    // Written, and lost from view with a process that died before it could say so.
+                    (true, false) => self.remove(event, "restarts without the record, which was not on its disk"),
+                    // The process wrote the record but crashed before it could emit the corresponding event.
                     (false, true) => drop(self.holders.insert(event.process)),
                     (true, true) | (false, false) => {}
                 }
             }
             LogFact::LogTruncated { partition: of, to, .. } if is_holder && *of == partition && *to <= offset => {
-                self.remove(event, &format!("truncates its log to {to}, which removes it"));
+                self.remove(event, &format!("truncates its log to offset {to}, which removes the record"));
             }
             LogFact::SegmentCleaned { cleaned } if is_holder && cleaned.partition == partition => {
                 let why = match cleaned.dropped.iter().find(|(dropped, _)| *dropped == offset) {
-                    Some((_, CleaningReason::Superseded)) => "a newer record has its key",
-                    Some((_, CleaningReason::Tombstone)) => "the time for its tombstone is over",
-                    Some((_, CleaningReason::Keyless)) => "it has no key",
+                    Some((_, CleaningReason::Superseded)) => "a newer record has the same key",
+                    Some((_, CleaningReason::Tombstone)) => "the tombstone is past its delete horizon",
+                    Some((_, CleaningReason::Keyless)) => "the record has no key",
                     Some((_, CleaningReason::Aborted)) => "its transaction was aborted",
                     None => return,
                 };
-                self.remove(event, &format!("compacts it away: {why}"));
+                self.remove(event, &format!("removes the record during compaction, because {why}"));
             }
             LogFact::SegmentDeleted { segment }
                 if is_holder && segment.partition == partition && (segment.base.0..segment.end.0).contains(&offset.0) =>
             {
-                self.remove(event, "deletes its segment: retention is over");
+                self.remove(event, "deletes the record's segment because of the retention policy");
             }
             LogFact::LogStartAdvanced { partition: of, new, .. } if is_holder && *of == partition && *new > offset => {
-                self.remove(event, &format!("moves its log start offset to {new}, after it"));
+                self.remove(event, &format!("advances its log start offset to {new}, which is past the record"));
             }
-            LogFact::LogDeleted { partition: of } if is_holder && *of == partition => self.remove(event, "deletes the whole log"),
+            LogFact::LogDeleted { partition: of } if is_holder && *of == partition => self.remove(event, "deletes the entire log"),
             _ => {}
         }
     }
 
-    /// Whether the step before appended the record.
+    /// Returns whether the previous step appended the record.
     fn is_just_appended(&self, event: &Event) -> bool {
         self.moments.last().is_some_and(|last| last.step.0 + 1 == event.step.0)
     }
 
     fn remove(&mut self, event: &Event, how: &str) {
         self.holders.remove(&event.process);
-        let last = if self.holders.is_empty() { ". No replica has it any more" } else { "" };
+        let last = if self.holders.is_empty() { ". No replica has the record anymore" } else { "" };
         self.add(event, &format!("{how}{last}"));
     }
 

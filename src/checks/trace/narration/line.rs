@@ -1,9 +1,9 @@
-//! One line for every event: time, process, mark, text, step and cause. `run`, `explain`, golden tests, the screen and the book
-//! print the same line.
+//! Formats an event as one line with its time, process, symbol, text, step and cause. `run`, `explain`, the golden tests, the
+//! terminal UI and the book all print the same line.
 //!
 //! ```text
-//!  2.031s  b1  ⇐ fetch orders-0 at 7 from b3                            (#409)
-//!  2.031s  b1  · advances high watermark orders-0 6 → 7                          (#412 because #409)
+//!  2.031s  b1   ⇐ receives a Fetch request from b3 (orders-0, offset 7)      (#409)
+//!  2.031s  b1   · advances the high watermark of orders-0 from 6 to 7        (#412 because #409)
 //! ```
 
 use crate::trace::cause;
@@ -11,7 +11,7 @@ use tribunal_model::event::{Event, EventText, Names};
 
 pub use tribunal_model::event::Mark;
 
-/// The line of an event. `events` are the run's events from step 0, as far as they are kept.
+/// Formats an event as one line. `events` holds the run's retained events, starting at step 0.
 #[must_use]
 pub fn line(event: &Event, names: &Names, events: &[Event]) -> String {
     let EventText { mark, words } = event.text(names, events);
@@ -27,14 +27,14 @@ pub fn line(event: &Event, names: &Names, events: &[Event]) -> String {
 #[deprecated(note = "renamed to `event::EventText`")]
 pub type Told = EventText;
 
-/// The text of an event.
+/// Returns the text of an event.
 #[deprecated(note = "renamed to `Event::text`")]
 #[must_use]
 pub fn told(event: &Event, names: &Names, events: &[Event]) -> EventText {
     event.text(names, events)
 }
 
-/// Whether an event is a beat.
+/// Returns whether an event is a key event.
 #[deprecated(note = "renamed to `Event::is_beat`")]
 #[must_use]
 pub fn is_beat(event: &Event) -> bool {

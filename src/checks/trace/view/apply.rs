@@ -1,5 +1,5 @@
-//! The entry of the fold, and how processes, faults and clients change the view; [`super::metadata`], [`super::replicas`] and
-//! [`super::link`] have the rest.
+//! The entry point for applying events to the view, and the handlers for process, fault and client events. The other handlers are
+//! in [`super::metadata`], [`super::replicas`] and [`super::link`].
 
 use std::sync::Arc;
 
@@ -83,12 +83,12 @@ impl View {
                 let disk = &mut self.process_mut(process).disk;
                 (disk.faults, disk.last) = (disk.faults.saturating_add(1), Some(*fault));
             }
-            // Records that a disk lost disappear from the view when the replica recovers its log (LogRecovered).
+            // Records that a disk lost disappear from the view when the replica recovers its log (`LogRecovered`).
             _ => {}
         }
     }
 
-    /// A process ended: its memory is lost, and its disk with `disk_too`.
+    /// Handles the termination of a process, which loses its memory and, if `disk_too` is true, its disk.
     fn end(&mut self, process: ProcessId, state: ProcessState, disk_too: bool) {
         let known = self.process_mut(process);
         known.state = state;
@@ -100,7 +100,7 @@ impl View {
         self.bury_consumer(process);
     }
 
-    /// A dead process has no roles; its log is what its disk has.
+    /// Clears the replica roles of a terminated process. The process's logs are kept unless `disk_too` is true.
     fn lose_volatile_state(&mut self, process: ProcessId, disk_too: bool) {
         self.change_replicas_of(process, |replica| {
             (replica.role, replica.isr, replica.is_up, replica.trouble) = (Role::None, None, false, None);
@@ -139,7 +139,7 @@ impl View {
 
     fn apply_client(&mut self, event: &Event, fact: &ClientFact) {
         match fact {
-            // With acks=0 there is no offset, and no promise that a loss could break.
+            // With acks=0 there is no offset, and no durability guarantee that a loss could violate.
             ClientFact::SendAcknowledged { partition, send, acks, offset: Some(offset), digest, .. } => {
                 let acked =
                     Acked { producer: event.process, send: *send, acks: *acks, digest: *digest, key: None, step: event.step };
@@ -164,10 +164,10 @@ impl View {
                 index
             }
         };
-        processes.get_mut(index).expect("it was found or put there")
+        processes.get_mut(index).expect("the entry was just found or inserted")
     }
 
-    /// A partition to change; `None` for the metadata log, whose records are not in the view.
+    /// Returns a partition's view for modification. Returns `None` for the metadata log, whose records are not part of the view.
     pub(super) fn partition_mut(&mut self, partition: TopicPartition) -> Option<&mut PartitionView> {
         if partition == TopicPartition::METADATA {
             return None;

@@ -1,41 +1,39 @@
-//! What a replica believes about its role, compared with the committed metadata. Most failures of a replicated log begin with a
-//! difference between the two.
-//!
-//! Called by: the Cluster view, the lanes.
+//! Compares a replica's own view of its role with the committed metadata. Most failures of a replicated log begin with a mismatch
+//! between the two.
 
 use super::partition::{PartitionView, ReplicaView, Role};
 use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Belief {
-    /// It agrees with the metadata.
+    /// The replica agrees with the metadata.
     True,
-    /// Its process is dead.
+    /// The replica's process is down.
     Dead,
-    /// It acts as leader although the metadata has another leader, none, or a newer epoch.
+    /// The replica acts as leader, although the metadata has a different leader, no leader or a newer epoch.
     StillLeads {
-        /// The epoch in which it leads.
+        /// The epoch in which the replica acts as leader.
         epoch: LeaderEpoch,
     },
-    /// It is the leader by the metadata and does not act as one yet.
+    /// The metadata names the replica as leader, but the replica does not act as leader yet.
     NotYetLeader,
-    /// It follows another broker than the leader, or in an older epoch.
+    /// The replica follows a broker that is not the leader, or follows the leader in an older epoch.
     FollowsOther { leader: Option<BrokerId>, epoch: LeaderEpoch },
-    /// It is the leader, but uses another ISR than the committed one.
+    /// The replica is the leader, but uses an ISR that differs from the committed ISR.
     OtherIsr {
-        /// The ISR that it uses.
+        /// The ISR that the leader uses.
         isr: BrokerSet,
     },
-    /// It is a replica by the metadata and has no role yet.
+    /// The metadata assigns the partition to the broker, but the replica has no role yet.
     Idle,
-    /// Its log cannot be read or trusted.
+    /// The replica's log is unreadable or cannot be trusted.
     Offline,
-    /// It has a role, but is not a replica by the metadata.
+    /// The replica has a role, but the metadata does not assign the partition to the broker.
     Stray,
 }
 
 impl Belief {
-    /// Whether it contradicts the committed metadata.
+    /// Returns whether the replica contradicts the committed metadata.
     #[must_use]
     pub fn is_wrong(self) -> bool {
         !matches!(self, Self::True | Self::Dead | Self::Idle)
@@ -57,7 +55,8 @@ impl PartitionView {
             Role::None if is_named => Belief::NotYetLeader,
             Role::None if is_assigned => Belief::Idle,
             Role::None => Belief::True,
-            // Also the right broker in an older epoch: it refuses requests of the new one with UNKNOWN_LEADER_EPOCH (KIP-320).
+            // This case includes the correct leader in an older epoch, which rejects requests for the new epoch with
+            // UNKNOWN_LEADER_EPOCH (KIP-320).
             Role::Leader { epoch } if !is_named || epoch != truth.epoch => Belief::StillLeads { epoch },
             Role::Leader { .. } => match replica.isr {
                 Some((isr, _)) if isr != truth.isr => Belief::OtherIsr { isr },
@@ -72,7 +71,7 @@ impl PartitionView {
         }
     }
 
-    /// Whether any living replica contradicts the committed metadata.
+    /// Returns whether any live replica contradicts the committed metadata.
     #[must_use]
     pub fn is_disputed(&self) -> bool {
         self.replicas.iter().any(|replica| self.belief(replica).is_wrong())

@@ -1,7 +1,7 @@
-//! A consumer group in the view, as its coordinator sees it and as its consumers see it.
+//! The view of a consumer group, from the perspectives of both its coordinator and its consumers.
 //!
-//! Invariant: `members` comes from the coordinator's events alone, `consumers` and `owned` from the consumers' alone; they may
-//! contradict each other.
+//! Invariant: `members` is derived only from the coordinator's events, and `consumers` and `owned` only from the consumers' events.
+//! The two perspectives may contradict each other.
 
 use std::sync::Arc;
 
@@ -13,84 +13,85 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupView {
     pub group: GroupId,
-    /// The coordinator that last emitted a fact about it. It may be dead.
+    /// The coordinator that most recently emitted an event about the group. That coordinator may be down.
     pub coordinator: Option<ProcessId>,
     /// Whether the coordinator is still loading the group.
     pub is_loading: bool,
-    /// `None` before the first fact of a coordinator.
+    /// The group's protocol, or `None` until a coordinator has reported it.
     pub kind: Option<GroupKind>,
-    /// `None` before the first fact of a coordinator.
+    /// The group's state, or `None` until a coordinator has reported it.
     pub state: Option<GroupState>,
-    /// When it got this state.
+    /// The time at which the group entered its current state.
     pub since: Instant,
-    /// The generation (classic) or group epoch.
+    /// The generation (classic protocol) or the group epoch (consumer protocol).
     pub epoch: i32,
-    /// When each of its epochs began.
+    /// The start time of each of the group's epochs.
     pub epochs: Arc<Vec<(Instant, i32)>>,
-    /// The assignor of the latest assignment.
+    /// The assignor that computed the latest assignment.
     pub assignor: Arc<String>,
-    /// The members for the coordinator, in the order of their ids.
+    /// The members according to the coordinator, sorted by member ID.
     pub members: Vec<MemberView>,
-    /// Every consumer that ever was in it, in the order they joined.
+    /// Every consumer that has ever been in the group, in the order in which they joined.
     pub consumers: Vec<ConsumerView>,
-    /// Every partition that was ever owned or assigned, in order, with its owners.
+    /// Every partition that has ever been owned or assigned, in sorted order, with its owners.
     pub owned: Vec<Arc<OwnedView>>,
-    /// The number of refused commits.
+    /// The number of rejected commits.
     pub commits_refused: u32,
-    /// How often a member was fenced.
+    /// The number of times that a member was fenced.
     pub fenced: u32,
 }
 
-/// A member as the coordinator sees it.
+/// The coordinator's view of a group member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
     pub member: MemberId,
-    /// The client's name; `None` if the coordinator loaded the member from its log.
+    /// The member's `client.id`, or `None` if the coordinator loaded the member from its log.
     pub client: Option<Arc<String>>,
-    /// Of a static member.
+    /// The instance ID, if the member is static.
     pub instance: Option<InstanceId>,
-    /// The epoch it has reached and the partitions it may own in it (KIP-848); `None` before it has.
+    /// The member's current epoch and the partitions that it may own in that epoch (KIP-848). The value is `None` until the member
+    /// first reconciles.
     pub reconciled: Option<(i32, Arc<Vec<TopicPartition>>)>,
-    /// The partitions assigned to it.
+    /// The partitions assigned to the member.
     pub target: Vec<TopicPartition>,
 }
 
-/// A consumer of the group as it sees itself.
+/// A consumer's own view of its group membership.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerView {
     pub process: ProcessId,
-    /// Its member id; `None` when it knows that it is not a member.
+    /// The consumer's member ID, or `None` if the consumer knows that it is not a member.
     pub member: Option<MemberId>,
-    /// Its generation or member epoch.
+    /// The consumer's generation or member epoch.
     pub epoch: i32,
-    /// The partitions that it owns, in order.
+    /// The partitions that the consumer owns, in sorted order.
     pub owns: Vec<TopicPartition>,
 }
 
-/// A partition and its owners, as the consumers see it.
+/// A partition and its owners, according to the consumers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnedView {
     pub partition: TopicPartition,
-    /// In the order in which they began to own it.
+    /// The ownership periods, sorted by start time.
     pub holdings: Vec<Holding>,
 }
 
-/// A time of ownership.
+/// A period during which a consumer owned a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Holding {
     pub process: ProcessId,
     pub from: Instant,
-    /// `None` while it lasts.
+    /// The end of the period, or `None` if the consumer still owns the partition.
     pub end: Option<Instant>,
 }
 
-/// A committed offset of a partition.
+/// A group's committed offset for a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Commit {
     pub group: GroupId,
-    /// The next record to read.
+    /// The offset of the next record to read.
     pub offset: Offset,
-    /// When it was committed.
+    /// The time of the commit.
     pub at: Instant,
 }
 
@@ -114,26 +115,26 @@ impl GroupView {
         }
     }
 
-    /// A member for the coordinator.
+    /// Returns the coordinator's view of a member.
     #[must_use]
     pub fn member(&self, member: &MemberId) -> Option<&MemberView> {
         self.members.get(self.members.binary_search_by(|known| known.member.cmp(member)).ok()?)
     }
 
-    /// A consumer.
+    /// Returns a consumer's own view of its membership.
     #[must_use]
     pub fn consumer(&self, process: ProcessId) -> Option<&ConsumerView> {
         self.consumers.iter().find(|known| known.process == process)
     }
 
-    /// A partition's owners.
+    /// Returns a partition's ownership history.
     #[must_use]
     pub fn owned(&self, partition: TopicPartition) -> Option<&OwnedView> {
         let index = self.owned.binary_search_by_key(&partition, |known| known.partition).ok()?;
         self.owned.get(index).map(Arc::as_ref)
     }
 
-    /// The member that a partition is assigned to.
+    /// Returns the member that a partition is assigned to.
     #[must_use]
     pub fn target_of(&self, partition: TopicPartition) -> Option<&MemberView> {
         self.members.iter().find(|member| member.target.contains(&partition))
@@ -147,7 +148,7 @@ impl GroupView {
                 index
             }
         };
-        self.members.get_mut(index).expect("it was found or put there")
+        self.members.get_mut(index).expect("the entry was just found or inserted")
     }
 
     pub(super) fn consumer_mut(&mut self, process: ProcessId) -> &mut ConsumerView {
@@ -155,7 +156,7 @@ impl GroupView {
             self.consumers.push(ConsumerView { process, member: None, epoch: -1, owns: Vec::new() });
             self.consumers.len() - 1
         });
-        self.consumers.get_mut(index).expect("it was found or put there")
+        self.consumers.get_mut(index).expect("the entry was just found or inserted")
     }
 
     pub(super) fn owned_mut(&mut self, partition: TopicPartition) -> &mut OwnedView {
@@ -166,10 +167,10 @@ impl GroupView {
                 index
             }
         };
-        self.owned.get_mut(index).map(Arc::make_mut).expect("it was found or put there")
+        self.owned.get_mut(index).map(Arc::make_mut).expect("the entry was just found or inserted")
     }
 
-    /// The coordinator has another epoch now.
+    /// Records that the coordinator has moved the group to `epoch`.
     pub(super) fn reach(&mut self, epoch: i32, at: Instant) {
         if self.epoch != epoch || self.epochs.is_empty() {
             self.epoch = epoch;
@@ -185,18 +186,18 @@ impl MemberView {
 }
 
 impl OwnedView {
-    /// The consumers that own it now: more than one is a violation.
+    /// Returns the consumers that currently own the partition. More than one owner is a violation.
     pub fn owners(&self) -> impl Iterator<Item = ProcessId> {
         self.holdings.iter().filter(|holding| holding.end.is_none()).map(|holding| holding.process)
     }
 
-    /// How long it had no owner, between its first owner and a time.
+    /// Returns the total time without an owner between the partition's first ownership and `now`, in microseconds.
     #[must_use]
     pub fn idle_us(&self, now: Instant) -> u64 {
         let Some(first) = self.holdings.first() else { return 0 };
         let (mut idle, mut covered) = (0_u64, first.from);
         for holding in &self.holdings {
-            // The times of several owners can overlap: a consumer that was removed keeps its partitions until it learns of it.
+            // Ownership periods can overlap, because a removed consumer keeps its partitions until it learns of its removal.
             if holding.from > covered {
                 idle = idle.saturating_add(holding.from.since(covered).0);
             }
@@ -207,7 +208,7 @@ impl OwnedView {
 }
 
 impl Holding {
-    /// Whether any of it is in `from..end`.
+    /// Returns whether the period overlaps `from..end`.
     #[must_use]
     pub fn overlaps(&self, from: Instant, end: Instant) -> bool {
         self.from < end && self.end.is_none_or(|over| over > from)

@@ -1,4 +1,4 @@
-//! How the facts of coordinators and consumers change the view of groups.
+//! Applies coordinator and consumer events to the view of consumer groups.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ impl View {
             GroupFact::CoordinatorLoading { partition, .. } => self.change_groups_in(*partition, |group| {
                 (group.coordinator, group.is_loading) = (Some(broker), true);
             }),
-            // The groups that it loaded follow in events of their own; others are gone.
+            // Each loaded group follows in a separate event, and any other group no longer exists.
             GroupFact::CoordinatorLoaded { partition, .. } => self.change_groups_in(*partition, |group| {
                 (group.coordinator, group.is_loading, group.state) = (Some(broker), false, None);
                 group.members.clear();
             }),
             GroupFact::CoordinatorUnloaded { partition } => self.change_groups_in(*partition, |group| {
-                // The new coordinator may have loaded the groups before the old one learns that it has a successor.
+                // The new coordinator may load the groups before the old coordinator learns that it has been replaced.
                 if group.coordinator == Some(broker) {
                     (group.coordinator, group.is_loading) = (None, false);
                 }
@@ -36,14 +36,14 @@ impl View {
         }
     }
 
-    /// A coordinator's fact about one group.
+    /// Applies a coordinator event that concerns a single group.
     fn decide(&mut self, broker: ProcessId, fact: &GroupFact) {
         let Some(id) = fact.group() else { return };
         let at = self.at;
         self.group_mut(id).apply(broker, at, fact);
     }
 
-    /// A consumer's fact about its group.
+    /// Applies a consumer event that concerns the consumer's group.
     pub(super) fn apply_member(&mut self, process: ProcessId, fact: &ClientFact) {
         match fact {
             ClientFact::Subscribed { group, .. } => {
@@ -96,7 +96,7 @@ impl View {
         }
     }
 
-    /// A consumer no longer owns these partitions; all of them with `None`.
+    /// Ends a consumer's ownership of `partitions`, or of all its partitions if `partitions` is `None`.
     fn let_go(&mut self, group: &GroupId, process: ProcessId, partitions: Option<&[TopicPartition]>) {
         let at = self.at;
         let group = self.group_mut(group);
@@ -109,7 +109,7 @@ impl View {
         }
         for partition in gone {
             if let Some(view) = self.partition_mut(partition) {
-                // The position is the consumer's own. The next owner starts from the committed offset.
+                // The position belongs to this consumer. The next owner starts from the committed offset.
                 view.readers.retain(|reader| reader.consumer != process);
             }
         }
@@ -120,7 +120,7 @@ impl View {
         (known.member, known.epoch) = (None, -1);
     }
 
-    /// A dead consumer owns nothing.
+    /// Releases the partitions and memberships of a terminated consumer.
     pub(super) fn bury_consumer(&mut self, process: ProcessId) {
         let is_alive = |group: &&Arc<GroupView>| group.consumer(process).is_some_and(ConsumerView::is_in);
         let of: Vec<GroupId> = self.groups.iter().filter(is_alive).map(|group| Arc::clone(&group.group)).collect();
@@ -141,11 +141,11 @@ impl View {
         }
     }
 
-    /// The groups in a partition of `__consumer_offsets`.
+    /// Applies a change to every group that is stored in a `__consumer_offsets` partition.
     fn change_groups_in(&mut self, partition: TopicPartition, change: impl Fn(&mut GroupView)) {
         let count = self.partitions.iter().filter(|known| known.partition.topic == partition.topic).count();
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        // The coordinator of a group leads the partition that the hash of the group's id selects
+        // A group's coordinator is the leader of the partition that the hash of the group ID selects
         // (`GroupMetadataManager.partitionFor`).
         let is_in = |group: &GroupView| offsets_partition(&group.group, count) == partition.partition;
         if self.groups.iter().any(|group| is_in(group)) {
@@ -163,12 +163,13 @@ impl View {
                 index
             }
         };
-        groups.get_mut(index).map(Arc::make_mut).expect("it was found or put there")
+        groups.get_mut(index).map(Arc::make_mut).expect("the entry was just found or inserted")
     }
 }
 
 impl GroupView {
-    /// Applies a coordinator's fact about this group. The screen and the checks both know a group's state and members from here.
+    /// Applies a coordinator event to this group. Both the terminal UI and the checks use this method to track a group's state and
+    /// members.
     pub(crate) fn apply(&mut self, broker: ProcessId, at: Instant, fact: &GroupFact) {
         (self.coordinator, self.is_loading) = (Some(broker), false);
         match fact {
@@ -199,7 +200,7 @@ impl GroupView {
                 (self.kind, self.state, self.since) = (Some(*kind), Some(*state), at);
                 self.members.clear();
                 self.plan(members);
-                // With KIP-848 the log has the partitions that each member has reached.
+                // In the consumer protocol (KIP-848), the log stores each member's current assignment.
                 if *kind == GroupKind::Consumer {
                     for (member, owned) in &members.members {
                         self.member_mut(member).reconciled = Some((members.epoch, Arc::new(owned.clone())));
@@ -225,7 +226,7 @@ impl GroupView {
 }
 
 impl ConsumerView {
-    /// Whether it has a member id or owns anything.
+    /// Returns whether the consumer has a member ID or owns any partition.
     #[must_use]
     pub fn is_in(&self) -> bool {
         self.member.is_some() || !self.owns.is_empty()
@@ -233,7 +234,7 @@ impl ConsumerView {
 }
 
 impl MemberView {
-    /// Whether it has reached an epoch with all partitions assigned to it (KIP-848).
+    /// Returns whether the member has reached `epoch` and owns exactly its target assignment (KIP-848).
     #[must_use]
     pub fn has_reconciled(&self, epoch: i32) -> bool {
         self.reconciled.as_ref().is_some_and(|(reached, owned)| *reached == epoch && **owned == self.target)

@@ -1,10 +1,8 @@
-//! The network in the view: for each direction between two processes the messages in flight, the last latency, and what keeps
-//! messages from arriving.
+//! The view of the network. For each direction between two processes, the view tracks the messages in flight, the latest latency
+//! and any failure that blocks messages.
 //!
-//! Invariant: a message is in flight from its sending until it arrived or was dropped, and counts once, whatever events it has in
-//! between.
-//!
-//! Called by: the fold of [`super::View`], the network table of the screen.
+//! Invariant: a message is in flight from the moment it is sent until it arrives or is dropped. The message is counted once,
+//! regardless of any events in between.
 
 use std::sync::Arc;
 
@@ -12,34 +10,34 @@ use tribunal_model::event::{DropReason, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Instant;
 
-/// One direction between two processes.
+/// A one-way link between two processes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkView {
     pub from: ProcessId,
     pub to: ProcessId,
-    /// The number of cuts in force.
+    /// The number of active link failures.
     pub cuts: u32,
     /// The number of messages in flight.
     pub in_flight: u32,
-    /// How many of them wait because one was lost: TCP sends that again, and the others after it.
+    /// The number of in-flight messages that are waiting for TCP to retransmit a lost message.
     pub waiting: u32,
     /// The latency of the last message that arrived, in µs.
     pub latency_us: Option<u64>,
-    /// The number of messages lost.
+    /// The number of lost messages.
     pub lost: u32,
-    /// The state of the last message.
+    /// The state of the most recent message.
     pub last: LastMessage,
 }
 
-/// The state of a link's last message.
+/// The state of the most recent message on a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum LastMessage {
-    /// Sent, or arrived in the usual time.
+    /// The message was sent or arrived with normal latency.
     #[default]
     Fine,
-    /// Lost, but not by a cut and not for want of a receiver.
+    /// The message was lost for a reason other than a link failure or a missing receiver.
     Lost,
-    /// Delayed.
+    /// The message was delayed.
     Delayed,
 }
 
@@ -54,17 +52,17 @@ struct MessageInFlight {
     is_waiting: bool,
 }
 
-/// All links that had a message or a cut.
+/// All links that have carried a message or had a failure.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Links {
-    /// By sender, then receiver.
+    /// The links, sorted by sender and then by receiver.
     links: Arc<Vec<LinkView>>,
-    /// In the order of sending.
+    /// The messages in flight, in the order in which they were sent.
     flights: Arc<Vec<MessageInFlight>>,
 }
 
 impl Links {
-    /// One direction; `None` when it had no message and no cut.
+    /// Returns a one-way link, or `None` if the link has had no messages and no failures.
     pub(super) fn get(&self, from: ProcessId, to: ProcessId) -> Option<&LinkView> {
         let index = self.links.binary_search_by_key(&(from, to), |link| (link.from, link.to)).ok()?;
         self.links.get(index)
@@ -84,7 +82,7 @@ impl Links {
                 index
             }
         };
-        links.get_mut(index).expect("it was found or put there")
+        links.get_mut(index).expect("the entry was just found or inserted")
     }
 
     pub(super) fn cut(&mut self, from: ProcessId, to: ProcessId) {
@@ -105,7 +103,7 @@ impl Links {
                 Arc::make_mut(&mut self.flights).push(flight);
                 let link = self.link_mut(from, to);
                 link.in_flight = link.in_flight.saturating_add(1);
-                // A message that is delayed as well has its own event after this one.
+                // If this message is also delayed, a separate event follows.
                 if link.last == LastMessage::Delayed {
                     link.last = LastMessage::Fine;
                 }
@@ -125,20 +123,20 @@ impl Links {
                     DropReason::Loss | DropReason::Silenced => {
                         (link.lost, link.last) = (link.lost.saturating_add(1), LastMessage::Lost);
                     }
-                    // The cut is shown for itself, so the last message needs no mark.
+                    // The link failure is displayed separately, so the message does not need to be flagged.
                     DropReason::Cut => link.lost = link.lost.saturating_add(1),
-                    // The message had no receiver or no connection any more. The link lost nothing.
+                    // The receiver or the connection no longer existed, so the link itself did not lose the message.
                     DropReason::DeadPeer | DropReason::Closed | DropReason::SenderDied | DropReason::Disconnected => {}
                 }
             }
-            // It is still in flight, and arrives late.
+            // A held message is still in flight and will arrive late.
             NetworkFact::MessageHeld { sent, why, .. } => {
                 let Some(flight) = self.flight_mut(*sent) else { return };
                 let was_waiting = std::mem::replace(&mut flight.is_waiting, true);
                 let (from, to) = (flight.from, flight.to);
                 let link = self.link_mut(from, to);
                 link.waiting = link.waiting.saturating_add(u32::from(!was_waiting));
-                // The cut is shown for itself, so the last message needs no mark.
+                // A link failure is displayed separately, so flag the message only if the link is up.
                 if matches!(why, DropReason::Loss | DropReason::Silenced) && link.cuts == 0 {
                     link.last = LastMessage::Lost;
                 }
@@ -163,7 +161,7 @@ impl Links {
         Arc::make_mut(&mut self.flights).get_mut(index)
     }
 
-    /// One copy of a message is no longer in flight.
+    /// Removes one copy of a message from the messages in flight.
     fn land(&mut self, sent: Step) -> Option<MessageInFlight> {
         let index = self.flights.binary_search_by_key(&sent, |flight| flight.sent).ok()?;
         let flights = Arc::make_mut(&mut self.flights);

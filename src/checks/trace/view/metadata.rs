@@ -1,4 +1,4 @@
-//! How the facts of the controller and the quorum change the view.
+//! Applies controller and metadata quorum events to the view.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use super::server::{ProcessView, Registration, Standing};
 use tribunal_model::event::{ConfigFacts, ControllerFact, QuorumRole, RaftFact, TopicFacts};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, ProcessId, TopicId};
 
-/// A topic by the metadata.
+/// A topic according to the committed metadata.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicView {
     pub id: TopicId,
     pub name: String,
-    /// `None` without a value of its own.
+    /// The topic's `min.insync.replicas` override, if any.
     pub min_insync: Option<u32>,
     pub is_deleted: bool,
 }
@@ -59,7 +59,8 @@ impl View {
             }
             ControllerFact::ControllerActivated { epoch } => self.process_mut(process).quorum.active = Some(*epoch),
             ControllerFact::ControllerDeactivated { .. } => self.process_mut(process).quorum.active = None,
-            // What came of these stands in the PartitionChanged beside them, or concerns the sender of a request.
+            // The effect of the remaining events is either reported by an accompanying `PartitionChanged` event or concerns only
+            // the sender of a request.
             _ => {}
         }
     }
@@ -105,7 +106,7 @@ impl View {
                 let quorum = &mut self.process_mut(process).quorum;
                 (quorum.role, quorum.epoch, quorum.leader) = (Some(QuorumRole::Leader), *epoch, Some(process));
             }
-            // An old leader may resign when another is elected already.
+            // An old leader may resign after its successor has already been elected.
             RaftFact::QuorumLeaderResigned { epoch, .. } if self.quorum == Some((process, *epoch)) => self.quorum = None,
             RaftFact::QuorumRoleChanged { role, epoch, leader } => {
                 let quorum = &mut self.process_mut(process).quorum;
@@ -115,7 +116,7 @@ impl View {
                 self.process_mut(process).quorum.vote = Some((*epoch, *candidate));
             }
             RaftFact::VotersChanged { voters } => self.process_mut(process).quorum.voters = Some(Arc::clone(voters)),
-            // Each server learns the committed end at its own time.
+            // Each server learns the committed offset at a different time, so keep the highest.
             RaftFact::MetadataCommitted { end, .. } => self.metadata_end = self.metadata_end.max(*end),
             RaftFact::MetadataApplied { end } => self.process_mut(process).applied = Some(*end),
             RaftFact::SnapshotTaken { end, .. } => self.process_mut(process).quorum.snapshot = Some(*end),

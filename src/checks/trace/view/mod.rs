@@ -1,13 +1,12 @@
-//! The state of the cluster at one step, folded from the events before it: every replica's log and offsets, the processes, links
-//! and faults, the committed metadata, the acknowledged records, the consumers' positions, and the groups.
+//! The state of the cluster at one step, reconstructed from the preceding events. The view contains each replica's log and offsets,
+//! the processes, links and faults, the committed metadata, the acknowledged records, the consumers' positions and the consumer
+//! groups.
 //!
-//! Invariant: the view depends on the events alone, and each replica has its own knowledge in it. Applying an event costs the same
-//! however long the logs are, and a clone shares all pages that are not written to since.
+//! Invariant: the view depends only on the events, and it stores each replica's local knowledge separately. The cost of applying an
+//! event does not depend on the length of the logs. A clone shares every page that neither copy has modified.
 //!
-//! Called by: [`super::course`], the screen, the story.
-//!
-//! Not modelled: the records of the metadata log (`__cluster_metadata-0`); of that log the view has the start and end of each
-//! server's copy, and how much of it is committed and applied.
+//! The view does not contain the records of the metadata log (`__cluster_metadata-0`). It tracks only the start and end offsets of
+//! each server's metadata log, and how much of that log is committed and applied.
 
 mod apply;
 mod belief;
@@ -45,7 +44,7 @@ pub struct View {
     processes: Arc<Vec<ProcessView>>,
     partitions: Arc<Vec<Arc<PartitionView>>>,
     groups: Arc<Vec<Arc<GroupView>>>,
-    /// With the coordinator that wrote each state.
+    /// The state of each transaction, together with the coordinator that wrote the state.
     transactions: Arc<SortedMap<TransactionalId, (ProcessId, Arc<TransactionFacts>)>>,
     links: link::Links,
     topics: Arc<Vec<TopicView>>,
@@ -56,13 +55,13 @@ pub struct View {
 }
 
 impl View {
-    /// The view before the first event.
+    /// Creates the view before the first event.
     #[must_use]
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The view after all these events.
+    /// Creates the view that results from applying all `events`.
     #[must_use]
     pub fn of(events: &[Event]) -> Self {
         let mut view = Self::new();
@@ -72,19 +71,19 @@ impl View {
         view
     }
 
-    /// The time of the last event.
+    /// Returns the time of the last applied event.
     #[must_use]
     pub fn at(&self) -> Instant {
         self.at
     }
 
-    /// The step of the last event; `None` before the first.
+    /// Returns the step of the last applied event, or `None` if no event has been applied.
     #[must_use]
     pub fn step(&self) -> Option<Step> {
         self.applied.checked_sub(1).map(Step)
     }
 
-    /// Every partition with any event, in order.
+    /// Returns every partition that has appeared in an event, in sorted order.
     pub fn partitions(&self) -> impl Iterator<Item = &PartitionView> {
         self.partitions.iter().map(Arc::as_ref)
     }
@@ -95,7 +94,7 @@ impl View {
         self.partitions.get(index).map(Arc::as_ref)
     }
 
-    /// The newest committed state of every transactional id.
+    /// Returns the latest committed state of every transactional ID.
     pub fn transactions(&self) -> impl Iterator<Item = (&TransactionalId, &TransactionFacts)> {
         self.transactions.iter().map(|(id, (_, now))| (id, &**now))
     }
@@ -105,7 +104,8 @@ impl View {
         self.transactions.get(id).map(|(_, now)| &**now)
     }
 
-    /// How long until the coordinator aborts a transaction because of its age, by the coordinator's clock. `None`: none is open.
+    /// Returns the time until the coordinator aborts a transaction for exceeding its timeout, according to the coordinator's clock.
+    /// Returns `None` if the ID has no open transaction.
     #[must_use]
     pub fn transaction_time_left(&self, id: &TransactionalId) -> Option<Duration> {
         let (coordinator, now) = self.transactions.get(id)?;
@@ -115,7 +115,7 @@ impl View {
         Some(Duration(u64::try_from(end).unwrap_or(0).saturating_sub(self.at.0)))
     }
 
-    /// Every group with any event, in the order of their ids.
+    /// Returns every group that has appeared in an event, sorted by group ID.
     pub fn groups(&self) -> impl Iterator<Item = &GroupView> {
         self.groups.iter().map(Arc::as_ref)
     }
@@ -126,7 +126,7 @@ impl View {
         self.groups.get(index).map(Arc::as_ref)
     }
 
-    /// Every process, in order.
+    /// Returns every process, sorted by ID.
     #[must_use]
     pub fn processes(&self) -> &[ProcessView] {
         &self.processes
@@ -138,48 +138,48 @@ impl View {
         self.processes.get(index)
     }
 
-    /// One direction of the network; `None` when it had no message and no cut.
+    /// Returns a one-way link, or `None` if the link has had no messages and no failures.
     #[must_use]
     pub fn link(&self, from: ProcessId, to: ProcessId) -> Option<&LinkView> {
         self.links.get(from, to)
     }
 
-    /// The number of messages in flight.
+    /// Returns the number of messages in flight.
     #[must_use]
     pub fn in_flight(&self) -> u32 {
         self.links.iter().map(|link| link.in_flight).sum()
     }
 
-    /// The faults in force, in the order they began.
+    /// Returns the active faults, in the order in which they began.
     #[must_use]
     pub fn faults(&self) -> &[FaultIndex] {
         &self.faults
     }
 
-    /// The topics in the order of their creation, deleted ones included.
+    /// Returns all topics in creation order, including deleted topics.
     #[must_use]
     pub fn topics(&self) -> &[TopicView] {
         &self.topics
     }
 
-    /// The features and their levels.
+    /// Returns the features and their levels.
     pub fn features(&self) -> impl Iterator<Item = (&str, u16)> {
         self.features.iter().map(|(name, level)| (name.as_str(), *level))
     }
 
-    /// The end (excluded) of the committed metadata.
+    /// Returns the end offset (exclusive) of the committed metadata.
     #[must_use]
     pub fn metadata_end(&self) -> Offset {
         self.metadata_end
     }
 
-    /// The last elected leader of the metadata quorum and its epoch, unless it has resigned. It may be dead.
+    /// Returns the most recently elected quorum leader and its epoch, unless that leader has resigned. The leader may be down.
     #[must_use]
     pub fn quorum_leader(&self) -> Option<(ProcessId, LeaderEpoch)> {
         self.quorum
     }
 
-    /// The committed voters: the latest set below the committed end that any server has reported. `None` before the first.
+    /// Returns the latest committed voter set that any server has reported, or `None` if no server has reported one.
     #[must_use]
     pub fn voters(&self) -> Option<&Arc<VoterSetFacts>> {
         let reported = self.processes.iter().filter_map(|process| process.quorum.voters.as_ref());
@@ -187,31 +187,31 @@ impl View {
         committed.max_by_key(|set| (set.offset, set.epoch))
     }
 
-    /// Whether a server is in the committed voter set.
+    /// Returns whether a server is in the committed voter set.
     #[must_use]
     pub fn is_voter(&self, process: ProcessId) -> bool {
         self.voters().is_some_and(|set| set.voters.iter().any(|voter| voter.voter == process))
     }
 
-    /// The servers of the metadata quorum: the controllers and all voters.
+    /// Returns the servers in the metadata quorum, which are the controllers and all other voters.
     pub fn quorum(&self) -> impl Iterator<Item = &ProcessView> {
         let members = self.processes.iter();
         members.filter(|known| matches!(known.process, ProcessId::Controller(_)) || self.is_voter(known.process))
     }
 
-    /// Whether a broker is up and not paused.
+    /// Returns whether a broker is up and not paused.
     #[must_use]
     pub fn is_up(&self, broker: BrokerId) -> bool {
         self.process(ProcessId::Broker(broker)).is_some_and(|process| process.state == ProcessState::Up)
     }
 
-    /// Whether the link from one process to the other is cut.
+    /// Returns whether the link from `from` to `to` is down.
     #[must_use]
     pub fn is_cut(&self, from: ProcessId, to: ProcessId) -> bool {
         self.links.get(from, to).is_some_and(|link| link.cuts > 0)
     }
 
-    /// The peers with a cut link in either direction, in order.
+    /// Returns the peers whose link with `process` is down in either direction, in sorted order.
     #[must_use]
     pub fn cut_from(&self, process: ProcessId) -> Vec<ProcessId> {
         let mut peers: Vec<ProcessId> = self

@@ -1,8 +1,9 @@
-//! A table by offset whose clone shares what neither side writes to: pages behind `Arc`, copied on the first write.
+//! A copy-on-write map from offsets to values. The values are stored in pages behind an `Arc`, and clones share each page until one
+//! of them modifies it.
 //!
-//! Invariant: a value set at an offset is found there until it is removed; reading never copies.
+//! The view uses this map because the view is cloned once per checkpoint and modified once per event.
 //!
-//! Called by: the view, which is cloned once per checkpoint and written to once per event.
+//! Invariant: a value stays at its offset until it is removed, and reading never copies a page.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -11,7 +12,7 @@ use tribunal_model::ids::Offset;
 
 const PAGE: u64 = 128;
 
-/// Values by offset.
+/// A copy-on-write map from offsets to values.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Pages<T> {
     pages: Arc<SortedMap<u64, Arc<SortedMap<u64, T>>>>,
@@ -24,7 +25,7 @@ impl<T> Default for Pages<T> {
 }
 
 impl<T: Clone> Pages<T> {
-    /// The value at an offset.
+    /// Returns the value at an offset.
     #[must_use]
     pub fn get(&self, offset: Offset) -> Option<&T> {
         self.pages.get(&(offset.0 / PAGE))?.get(&offset.0)
@@ -49,7 +50,7 @@ impl<T: Clone> Pages<T> {
         }
     }
 
-    /// Removes everything at or above an offset.
+    /// Removes all values at or above an offset.
     pub fn cut_from(&mut self, offset: Offset) {
         if self.last().is_none_or(|(last, _)| last < offset) {
             return;
@@ -62,7 +63,7 @@ impl<T: Clone> Pages<T> {
         pages.retain(|_, page| !page.is_empty());
     }
 
-    /// Removes everything below an offset.
+    /// Removes all values below an offset.
     pub fn cut_below(&mut self, offset: Offset) {
         let pages = Arc::make_mut(&mut self.pages);
         *pages = pages.split_off(&(offset.0 / PAGE));
@@ -77,28 +78,28 @@ impl<T: Clone> Pages<T> {
         self.pages = Arc::new(SortedMap::new());
     }
 
-    /// The first value and its offset.
+    /// Returns the first value and its offset.
     #[must_use]
     pub fn first(&self) -> Option<(Offset, &T)> {
         let (_, page) = self.pages.first_key_value()?;
         page.first_key_value().map(|(offset, value)| (Offset(*offset), value))
     }
 
-    /// The last value and its offset.
+    /// Returns the last value and its offset.
     #[must_use]
     pub fn last(&self) -> Option<(Offset, &T)> {
         let (_, page) = self.pages.last_key_value()?;
         page.last_key_value().map(|(offset, value)| (Offset(*offset), value))
     }
 
-    /// The values in `from..end`, in order.
+    /// Returns the values in `from..end`, in offset order.
     pub fn range(&self, from: Offset, end: Offset) -> impl Iterator<Item = (Offset, &T)> {
         let last = end.0.max(from.0);
         let pages = self.pages.range(from.0 / PAGE..=last / PAGE);
         pages.flat_map(move |(_, page)| page.range(from.0..last)).map(|(offset, value)| (Offset(*offset), value))
     }
 
-    /// Every value, in order.
+    /// Returns all values, in offset order.
     pub fn iter(&self) -> impl Iterator<Item = (Offset, &T)> {
         self.pages.values().flat_map(|page| page.iter()).map(|(offset, value)| (Offset(*offset), value))
     }
@@ -111,7 +112,7 @@ mod tests {
     use super::*;
 
     proptest! {
-        // Always the same random inputs.
+        // Use a fixed seed so that the inputs are the same in every run.
         #![proptest_config(proptest::test_runner::Config {
             rng_seed: proptest::test_runner::RngSeed::Fixed(1),
             failure_persistence: None,

@@ -1,4 +1,4 @@
-//! One partition in the view: its replicas, committed metadata, acknowledged records and consumers.
+//! The view of one partition, including its replicas, committed metadata, acknowledged records and consumers.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::transactions::TransactionBounds;
 use tribunal_model::event::{Acks, BatchFacts, GroupId, PartitionFacts, ProducerFacts};
 use tribunal_model::ids::{BrokerId, BrokerSet, Digest, LeaderEpoch, Offset, ProcessId, SendId, Step, TopicPartition};
 
-/// How far back the record before an offset is searched, when compaction has removed its neighbours.
+/// The maximum number of offsets to search backward for a preceding record when compaction has left a gap.
 const LOOKED_BACK: u64 = 512;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -18,46 +18,46 @@ pub struct PartitionView {
     pub partition: TopicPartition,
     /// The committed metadata.
     pub committed: Option<Arc<PartitionFacts>>,
-    /// `None` if its topic has no value of its own.
+    /// The topic's `min.insync.replicas` override, if any.
     pub min_insync: Option<u32>,
     pub is_deleted: bool,
-    /// In the order of the assignment, then as they appeared.
+    /// The assigned replicas in assignment order, followed by any other replicas in order of appearance.
     pub replicas: Vec<ReplicaView>,
-    /// The acknowledged records by offset. For an offset that was acknowledged twice, the later one.
+    /// The acknowledged records by offset. If an offset was acknowledged twice, the map holds the later record.
     pub acked: Pages<Acked>,
-    /// Acknowledged records whose offset was later acknowledged for another record.
+    /// The acknowledged records whose offsets were later acknowledged for a different record.
     pub overwritten: Arc<Vec<(Offset, Acked)>>,
-    /// In the order in which they started.
+    /// The partition's consumers, in the order in which they started reading.
     pub readers: Vec<Reader>,
-    /// The committed offsets of groups, in the order of their first commits.
+    /// The groups' committed offsets, ordered by each group's first commit.
     pub commits: Vec<Commit>,
-    /// Where transactions begin and end.
+    /// The offsets at which transactions begin and end.
     pub(super) transactions: TransactionBounds,
 }
 
-/// One replica: its log, and the offsets that it knows.
+/// The view of one replica, including its log and its locally known offsets.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReplicaView {
     pub broker: BrokerId,
-    /// The role in which it acts.
+    /// The role in which the replica is acting.
     pub role: Role,
-    /// Whether its process is up.
+    /// Whether the replica's process is up.
     pub is_up: bool,
-    /// Whether it was ever the leader.
+    /// Whether the replica has ever been the leader.
     pub has_led: bool,
-    /// Its log start offset.
+    /// The log start offset.
     pub start: Offset,
-    /// Its log end offset.
+    /// The log end offset.
     pub end: Offset,
-    /// The high watermark that it knows.
+    /// The replica's local high watermark.
     pub high_watermark: Offset,
-    /// All below is compacted; `None` when nothing was since the log was created.
+    /// The offset below which the log is compacted, or `None` if the log has not been compacted since it was created.
     pub cleaned: Option<Offset>,
-    /// Whether its cleaner has given up on it until the broker restarts.
+    /// Whether the log cleaner is skipping this log until the broker restarts.
     pub is_uncleanable: bool,
-    /// While it leads: the committed ISR that it knows, and the maximal one.
+    /// The leader's view of the committed ISR and the maximal ISR. The value is `None` unless the replica is the leader.
     pub isr: Option<(BrokerSet, BrokerSet)>,
-    /// Why it is offline or fenced.
+    /// The reason why the replica is offline or its log is fenced.
     pub trouble: Option<Arc<String>>,
     pub is_deleted: bool,
     pub(super) log: Pages<BatchRecord>,
@@ -66,7 +66,7 @@ pub struct ReplicaView {
 /// The role in which a replica acts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
-    /// None, not yet or no longer.
+    /// The replica has no role yet, or no longer has one.
     #[default]
     None,
     Leader {
@@ -76,11 +76,11 @@ pub enum Role {
         epoch: LeaderEpoch,
         leader: Option<BrokerId>,
     },
-    /// Offline: its log cannot be read or trusted.
+    /// The replica is offline because its log is unreadable or cannot be trusted.
     Offline,
 }
 
-/// A record of a batch, by its index there: the log keeps no copy of the record.
+/// A reference to a record by its index within a batch, which avoids copying the record.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct BatchRecord {
     pub batch: Arc<BatchFacts>,
@@ -91,19 +91,19 @@ pub(super) struct BatchRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Cell<'a> {
     pub offset: Offset,
-    /// Epoch of the leader that wrote it.
+    /// The epoch of the leader that wrote the record.
     pub epoch: LeaderEpoch,
     pub key: Option<&'a Bytes>,
-    /// It has no value.
+    /// Whether the record is a tombstone, which has no value.
     pub is_tombstone: bool,
-    /// Of key and value.
+    /// A digest of the key and the value.
     pub digest: Digest,
-    /// `None` without an idempotent producer, and for a marker.
+    /// The producer fields. The value is `None` for a transaction marker or if the producer is not idempotent.
     pub producer: Option<ProducerFacts>,
 }
 
 impl Cell<'_> {
-    /// Whether two cells have the same record.
+    /// Returns whether two cells hold the same record.
     #[must_use]
     pub fn same_record(&self, other: &Self) -> bool {
         self.offset == other.offset && self.epoch == other.epoch && self.digest == other.digest
@@ -116,11 +116,11 @@ pub struct Acked {
     pub producer: ProcessId,
     pub send: SendId,
     pub acks: Acks,
-    /// Of key and value.
+    /// A digest of the key and the value.
     pub digest: Digest,
-    /// `None` if no replica had the record when it was acknowledged.
+    /// The record's key. The value is also `None` if no replica had the record when it was acknowledged.
     pub key: Option<Bytes>,
-    /// When it was acknowledged.
+    /// The step at which the record was acknowledged.
     pub step: Step,
 }
 
@@ -130,13 +130,13 @@ pub struct Reader {
     pub consumer: ProcessId,
     /// The next offset to read.
     pub position: Offset,
-    /// The high watermark of its last poll.
+    /// The high watermark reported by the consumer's last poll.
     pub high_watermark: Option<Offset>,
-    /// Its group, if it reads as a member.
+    /// The consumer's group, if the consumer reads as a group member.
     pub group: Option<GroupId>,
-    /// The offset after the last record that its application has processed; `None` if it has reported none.
+    /// The offset after the last record that the application has processed, or `None` if the application has not reported any.
     pub processed: Option<Offset>,
-    /// Whether its application has paused it.
+    /// Whether the application has paused the partition.
     pub is_paused: bool,
 }
 
@@ -156,51 +156,53 @@ impl PartitionView {
         }
     }
 
-    /// A partition without events, with these replicas: LEO 0, HW 0.
+    /// Creates the view of a partition that has had no events. Each replica has a log end offset and high watermark of 0.
     #[must_use]
     pub fn untouched(partition: TopicPartition, replicas: &[BrokerId]) -> Self {
         Self { replicas: replicas.iter().copied().map(ReplicaView::new).collect(), ..Self::new(partition, None) }
     }
 
-    /// The replica on a broker.
+    /// Returns the replica on a broker.
     #[must_use]
     pub fn replica(&self, broker: BrokerId) -> Option<&ReplicaView> {
         self.replicas.iter().find(|replica| replica.broker == broker)
     }
 
-    /// The replica of the leader by the committed metadata, whether it knows that or not.
+    /// Returns the replica that the committed metadata names as leader, even if that replica does not know yet.
     #[must_use]
     pub fn leader(&self) -> Option<&ReplicaView> {
         self.replica(self.committed.as_ref()?.leader?)
     }
 
-    /// The leader by the committed metadata.
+    /// Returns the leader according to the committed metadata.
     #[must_use]
     pub fn leader_id(&self) -> Option<BrokerId> {
         self.committed.as_ref()?.leader
     }
 
-    /// The replica whose log the others copy: the leader by the committed metadata, while it is up.
+    /// Returns the replica whose log the followers replicate, which is the leader in the committed metadata, provided that it is
+    /// up.
     #[must_use]
     pub fn authority(&self) -> Option<&ReplicaView> {
         self.leader().filter(|leader| leader.is_up)
     }
 
-    /// The highest of all high watermarks: records below are committed.
+    /// Returns the highest high watermark of any replica. Records below this offset are committed.
     #[must_use]
     pub fn committed_end(&self) -> Offset {
         self.replicas.iter().map(|replica| replica.high_watermark).max().unwrap_or_default()
     }
 
-    /// Whether some replica had a record here and removed it by the rules: by compaction, or with an advance of the log start.
+    /// Returns whether a replica has legitimately removed the record at an offset, either through compaction or by advancing its
+    /// log start offset.
     #[must_use]
     pub fn is_forgotten(&self, offset: Offset) -> bool {
         let is_compacted = |replica: &ReplicaView| offset < replica.end && replica.cell(offset).is_none();
         self.replicas.iter().any(is_compacted)
     }
 
-    /// Whether an acknowledged record can still be read or was removed by the rules: the leader's log has it, or without a live
-    /// leader any log.
+    /// Returns whether an acknowledged record is still readable or was legitimately removed. The leader's log decides, or any
+    /// replica's log if there is no live leader.
     #[must_use]
     pub fn is_kept(&self, offset: Offset, digest: Digest) -> bool {
         match self.authority() {
@@ -209,37 +211,37 @@ impl PartitionView {
         }
     }
 
-    /// The committed ISR.
+    /// Returns the committed ISR.
     #[must_use]
     pub fn isr(&self) -> BrokerSet {
         self.committed.as_ref().map_or(BrokerSet::EMPTY, |committed| committed.isr)
     }
 
-    /// Whether a broker is in the committed ISR.
+    /// Returns whether a broker is in the committed ISR.
     #[must_use]
     pub fn is_in_sync(&self, broker: BrokerId) -> bool {
         broker.0 <= BrokerSet::MAX && self.isr().contains(broker)
     }
 
-    /// Whether a replica's record differs from the live leader's log, so that it will be truncated.
+    /// Returns whether a replica's record diverges from the live leader's log and will therefore be truncated.
     #[must_use]
     pub fn is_diverged(&self, broker: BrokerId, cell: &Cell<'_>) -> bool {
         let Some(leader) = self.authority().filter(|leader| leader.broker != broker) else { return false };
         let since = self.committed.as_ref().map_or(LeaderEpoch::ZERO, |committed| committed.epoch);
         match leader.cell(cell.offset) {
             Some(theirs) => !theirs.same_record(cell),
-            // Behind the leader's log end only an earlier leader can have written, and the follower truncates that (KIP-101). Below
-            // it, the leader has compacted the record away.
+            // A record past the leader's log end must come from an earlier leader, and the follower will truncate it (KIP-101). A
+            // record that is missing below the log end was removed by compaction on the leader.
             None => cell.offset >= leader.end && cell.epoch < since,
         }
     }
 
-    /// The replicas that have this record at an offset.
+    /// Returns the replicas that have the record with this digest at `offset`.
     pub fn holders(&self, offset: Offset, digest: Digest) -> impl Iterator<Item = &ReplicaView> {
         self.replicas.iter().filter(move |replica| replica.cell(offset).is_some_and(|cell| cell.digest == digest))
     }
 
-    /// A group's committed offset.
+    /// Returns a group's committed offset.
     #[must_use]
     pub fn committed_by(&self, group: &str) -> Option<Offset> {
         self.commits.iter().find(|commit| commit.group.as_str() == group).map(|commit| commit.offset)
@@ -250,13 +252,13 @@ impl PartitionView {
         self.readers.iter().find(|reader| reader.consumer == consumer)
     }
 
-    /// The highest log end offset.
+    /// Returns the highest log end offset of any replica.
     #[must_use]
     pub fn end(&self) -> Offset {
         self.replicas.iter().map(|replica| replica.end).max().unwrap_or_default()
     }
 
-    /// The lowest log start offset.
+    /// Returns the lowest log start offset of any replica.
     #[must_use]
     pub fn start(&self) -> Offset {
         self.replicas.iter().map(|replica| replica.start).min().unwrap_or_default()
@@ -287,31 +289,31 @@ impl ReplicaView {
         self.log.get(offset).and_then(BatchRecord::cell)
     }
 
-    /// The records in `from..end`, in order.
+    /// Returns the records in `from..end`, in offset order.
     pub fn cells(&self, from: Offset, end: Offset) -> impl Iterator<Item = Cell<'_>> {
         self.log.range(from, end).filter_map(|(_, record)| record.cell())
     }
 
-    /// The epoch of the nearest record below an offset; `None` if there is none nearby.
+    /// Returns the epoch of the nearest record below an offset, or `None` if there is no record nearby.
     #[must_use]
     pub fn epoch_before(&self, offset: Offset) -> Option<LeaderEpoch> {
         let near = offset.0.saturating_sub(LOOKED_BACK).max(self.start.0);
         (near..offset.0).rev().find_map(|before| self.cell(Offset(before))).map(|cell| cell.epoch)
     }
 
-    /// The last record.
+    /// Returns the last record in the log.
     #[must_use]
     pub fn last(&self) -> Option<Cell<'_>> {
         self.log.last().and_then(|(_, record)| record.cell())
     }
 
-    /// The offsets in `from..end` whose records were compacted away.
+    /// Returns the offsets in `from..end` whose records were removed by compaction.
     pub fn compacted(&self, from: Offset, end: Offset) -> impl Iterator<Item = Offset> {
         let (from, end) = (from.max(self.start), end.min(self.end));
         (from.0..end.0.max(from.0)).map(Offset).filter(|offset| self.log.get(*offset).is_none())
     }
 
-    /// Whether it acts as leader.
+    /// Returns whether the replica is acting as leader.
     #[must_use]
     pub fn leads(&self) -> bool {
         matches!(self.role, Role::Leader { .. })
@@ -321,7 +323,7 @@ impl ReplicaView {
         for (index, record) in batch.records.iter().enumerate() {
             self.log.set(record.offset, BatchRecord { batch: Arc::clone(batch), index });
         }
-        // From the batch, because its last records may have been compacted away.
+        // Take the end offset from the batch, because compaction may have removed the batch's last records.
         self.end = self.end.max(Offset(batch.last.0.saturating_add(1)));
     }
 }

@@ -1,4 +1,4 @@
-//! How the facts of replicas and their logs change the view.
+//! Applies replica and log events to the view.
 
 use std::sync::Arc;
 
@@ -15,13 +15,13 @@ impl View {
                 self.change_log(process, *partition, |replica| replica.append(batch), |(start, _)| (start, end));
             }
             LogFact::LogTruncated { partition, to, why, .. } => {
-                // Such a log is deleted as a whole and begins anew at the leader's log start.
+                // A log that is behind the leader's log start offset is deleted entirely and restarted at that offset.
                 let is_new = *why == TruncationReason::BehindLogStart;
                 let cut = |replica: &mut ReplicaView| replica.truncate(*to, is_new);
                 self.change_log(process, *partition, cut, |(start, _)| (if is_new { *to } else { start.min(*to) }, *to));
             }
             LogFact::LogStartAdvanced { partition, new, .. } => {
-                // An empty log ends where it starts, also when it starts at a lower offset than before.
+                // An empty log ends at its start offset, even if the start offset is now lower than before.
                 let end_of = |(start, end): (Offset, Offset)| if start == end { *new } else { end.max(*new) };
                 let advance = |replica: &mut ReplicaView| {
                     replica.log.cut_below(*new);
@@ -76,12 +76,12 @@ impl View {
                     view.apply_transaction(leader, fact);
                 }
             }
-            // A LogStartAdvanced with the same cause removes the records that retention deletes.
+            // When retention deletes a segment, the accompanying `LogStartAdvanced` event removes the records.
             _ => {}
         }
     }
 
-    /// Changes a broker's replica; for the metadata log only its start and end.
+    /// Applies `change` to a broker's replica. For the metadata log, only the start and end offsets are updated, using `ends`.
     fn change_log(
         &mut self,
         process: ProcessId,
@@ -140,7 +140,7 @@ impl View {
                     (replica.role, replica.isr) = (Role::None, None);
                 }
             }
-            // The leader's knowledge of its followers is not shown: their own logs are.
+            // The view shows the followers' actual logs rather than the leader's knowledge of them.
             _ => {}
         }
     }
@@ -151,7 +151,7 @@ impl View {
         let Some(partition) = self.partition_mut(id) else { return };
         if let Some(reader) = partition.readers.iter_mut().find(|reader| reader.consumer == consumer) {
             (reader.position, reader.high_watermark) = (position, high_watermark.or(reader.high_watermark));
-            // A position that was set was not reached by processing.
+            // Setting the position explicitly resets the processing progress.
             reader.processed = reader.processed.filter(|_| high_watermark.is_some());
             return;
         }
@@ -169,10 +169,10 @@ impl PartitionView {
             self.replicas.push(ReplicaView::new(broker));
             self.replicas.len() - 1
         });
-        self.replicas.get_mut(index).expect("it was found or put there")
+        self.replicas.get_mut(index).expect("the entry was just found or inserted")
     }
 
-    /// Applies the committed metadata. `dead` are the replicas whose processes are down.
+    /// Applies the committed metadata. `dead` lists the replicas whose processes are down.
     pub(super) fn commit(&mut self, now: &Arc<PartitionFacts>, dead: &[BrokerId]) {
         for broker in &now.replicas {
             self.replica_mut(*broker).is_up = !dead.contains(broker);
@@ -185,14 +185,14 @@ impl PartitionView {
     pub(super) fn promise(&mut self, offset: Offset, mut acked: Acked) {
         let held = self.holders(offset, acked.digest).find_map(|replica| replica.cell(offset));
         acked.key = held.and_then(|cell| cell.key.cloned());
-        // An offset is acknowledged for two records only if the first one was lost in between.
+        // An offset can be acknowledged for two records only if the first record was lost in between.
         if let Some(earlier) = self.acked.get(offset).cloned().filter(|earlier| earlier.digest != acked.digest) {
             Arc::make_mut(&mut self.overwritten).push((offset, earlier));
         }
         self.acked.set(offset, acked);
     }
 
-    /// An application has processed its records below `end`.
+    /// Records that an application has processed the partition's records below `end`.
     pub(super) fn process(&mut self, consumer: ProcessId, end: Offset) {
         if let Some(reader) = self.readers.iter_mut().find(|reader| reader.consumer == consumer) {
             reader.processed = Some(end);

@@ -1,6 +1,7 @@
-//! One process in the view: its state, registration, copy of the metadata log, role in the quorum, and disk.
+//! The view of one process, including its state, registration, metadata log, quorum role and disk.
 //!
-//! Invariant: what a process has in memory is lost when it dies; what is on its disk or known to others is not.
+//! Invariant: when a process terminates, only its in-memory state is cleared. State that is on its disk or known to other processes
+//! is kept.
 
 use std::sync::Arc;
 
@@ -12,19 +13,20 @@ pub struct ProcessView {
     pub process: ProcessId,
     pub state: ProcessState,
     pub incarnation: Incarnation,
-    /// Whether its controlled shutdown has begun.
+    /// Whether the process has begun a controlled shutdown.
     pub is_leaving: bool,
-    /// The difference of its wall clock from true time, in µs.
+    /// The offset of the process's wall clock from the true time, in µs.
     pub clock_offset_us: i64,
-    /// How much too fast its clocks run, in parts per million.
+    /// The drift of the process's clocks in parts per million. A positive value means that the clocks run fast.
     pub clock_drift_ppm: i32,
-    /// Its registration in the committed metadata (brokers only); `None` before the first.
+    /// The broker's registration in the committed metadata. The value is `None` for other processes and before the first
+    /// registration.
     pub registration: Option<Registration>,
-    /// It has applied the metadata below; `None` before it has any.
+    /// The offset below which the process has applied the metadata log, or `None` if it has applied nothing.
     pub applied: Option<Offset>,
-    /// Start and end of its copy of the metadata log.
+    /// The start and end offsets of the process's metadata log.
     pub metadata_log: (Offset, Offset),
-    /// Its role in the metadata quorum, as it reports it.
+    /// The process's own view of its role in the metadata quorum.
     pub quorum: QuorumView,
     pub disk: DiskView,
 }
@@ -35,13 +37,13 @@ pub enum ProcessState {
     #[default]
     NotStarted,
     Up,
-    /// Paused.
+    /// The process is paused.
     Paused,
-    /// Crashed.
+    /// The process crashed.
     Down(CrashKind),
-    /// It ended itself because of an error.
+    /// The process terminated itself because of an error.
     Halted,
-    /// It shut down cleanly.
+    /// The process shut down cleanly.
     Stopped,
 }
 
@@ -56,44 +58,44 @@ pub struct Registration {
     pub rack: Option<Arc<String>>,
 }
 
-/// Whether a broker is fenced.
+/// The fencing state of a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {
-    /// Fenced.
+    /// The broker is fenced.
     Fenced,
-    /// Unfenced.
+    /// The broker is unfenced.
     Alive,
-    /// In controlled shutdown: it gets no partition to lead.
+    /// The broker is in controlled shutdown and will not be elected leader of any partition.
     ShuttingDown,
 }
 
 /// A server's role in the metadata quorum.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumView {
-    /// `None` if it has reported none since it started.
+    /// The server's role, or `None` if the server has not reported a role since it started.
     pub role: Option<QuorumRole>,
-    /// Its quorum epoch.
+    /// The server's quorum epoch.
     pub epoch: LeaderEpoch,
-    /// The leader that it knows.
+    /// The quorum leader, as far as the server knows.
     pub leader: Option<ProcessId>,
-    /// Its last vote and the epoch.
+    /// The server's most recent vote and the epoch of that vote.
     pub vote: Option<(LeaderEpoch, VoterKey)>,
-    /// Its epoch as the active controller, if it is that.
+    /// The epoch in which the server became the active controller, or `None` if it is not active.
     pub active: Option<LeaderEpoch>,
-    /// The end (excluded) of its latest snapshot.
+    /// The end offset (exclusive) of the server's latest snapshot.
     pub snapshot: Option<Offset>,
-    /// The voters that it uses.
+    /// The voter set that the server uses.
     pub voters: Option<Arc<VoterSetFacts>>,
 }
 
 /// The failures of a server's disk.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DiskView {
-    /// The number of failed calls.
+    /// The number of failed disk operations.
     pub faults: u32,
-    /// The last failure.
+    /// The most recent failure.
     pub last: Option<DiskFault>,
-    /// Log directories that failed since the process started.
+    /// The log directories that have failed since the process started.
     pub failed: Arc<Vec<u8>>,
 }
 
@@ -114,7 +116,7 @@ impl ProcessView {
         }
     }
 
-    /// Whether the process runs and is not paused.
+    /// Returns whether the process is running and not paused.
     #[must_use]
     pub fn is_up(&self) -> bool {
         self.state == ProcessState::Up
@@ -125,13 +127,13 @@ impl ProcessView {
         matches!(self.state, ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped)
     }
 
-    /// Whether it is fenced in the metadata.
+    /// Returns whether the broker is fenced in the metadata.
     #[must_use]
     pub fn is_fenced(&self) -> bool {
         self.registration.as_ref().is_some_and(|registration| registration.standing == Standing::Fenced)
     }
 
-    /// Whether it is not fenced although it is dead, or has restarted since it registered.
+    /// Returns whether the broker is still unfenced even though it is down or has restarted since it registered.
     #[must_use]
     pub fn is_misjudged(&self) -> bool {
         let Some(registration) = &self.registration else { return false };
@@ -141,7 +143,7 @@ impl ProcessView {
         }
     }
 
-    /// Its memory is lost.
+    /// Clears the process's in-memory state.
     pub(super) fn die(&mut self) {
         self.is_leaving = false;
         self.applied = None;
@@ -150,7 +152,7 @@ impl ProcessView {
         (quorum.role, quorum.leader, quorum.active) = (None, None, None);
     }
 
-    /// Its disk was replaced by an empty one.
+    /// Clears the state that is lost when the disk is replaced with an empty one.
     pub(super) fn lose_disk(&mut self) {
         self.metadata_log = (Offset::ZERO, Offset::ZERO);
         self.quorum = QuorumView::default();

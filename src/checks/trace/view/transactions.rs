@@ -1,9 +1,9 @@
-//! The transactions in a partition's log: which records belong to one, how it ended, and the last stable offset.
+//! The view of the transactions in a partition's log. This module determines which records belong to a transaction, how each
+//! transaction ended, and the last stable offset.
 //!
-//! Invariant: the answers are those of one replica's log. After an unclean election a marker may be in one log and not in another,
-//! and the coordinator writes it again. An offset and the epoch of its leader identify a record in every log.
-//!
-//! Called by: the screen.
+//! Invariant: every result refers to a single replica's log. After an unclean election, a marker may exist in one log but not in
+//! another, and the coordinator then writes the marker again. An offset and a leader epoch together identify a record across all
+//! logs.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -12,7 +12,7 @@ use super::partition::{Cell, PartitionView, ReplicaView};
 use tribunal_model::event::LogFact;
 use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, ProducerIdentity};
 
-/// The first records and the markers of transactions, by offset.
+/// The first record and the marker of each transaction, indexed by offset.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TransactionBounds {
     begun: Pages<Begun>,
@@ -32,7 +32,7 @@ struct LoggedMarker {
     is_commit: bool,
 }
 
-/// How the transaction of a record ended, in the log of one replica.
+/// The outcome of a record's transaction, according to one replica's log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionOutcome {
     Open,
@@ -40,7 +40,7 @@ pub enum TransactionOutcome {
     Aborted,
 }
 
-/// What a record has to do with transactions.
+/// The role of a record in a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransactionRole {
     Record(TransactionOutcome),
@@ -53,20 +53,20 @@ pub enum TransactionRole {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct TransactionSpan {
     first: Offset,
-    /// The offset of its marker, and whether that commits it.
+    /// The offset of the transaction's marker, and whether it is a commit marker.
     end: Option<(Offset, bool)>,
 }
 
 /// The transactions in the log of one replica.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct LogTransactions {
-    /// In the order of their offsets. A producer has one transaction at a time.
+    /// Each producer's transactions, in offset order. A producer has only one open transaction at a time.
     spans: SortedMap<ProducerId, Vec<TransactionSpan>>,
     markers: SortedMap<Offset, bool>,
 }
 
 impl PartitionView {
-    /// Notes where a transaction begins or ends. `leader` has just appended that record.
+    /// Records where a transaction begins or ends. `leader` must have just appended the corresponding record.
     pub(super) fn apply_transaction(&mut self, leader: BrokerId, fact: &LogFact) {
         let epoch_of = |offset| self.replica(leader).and_then(|replica| replica.cell(offset)).map(|cell| cell.epoch);
         let identity = |id: ProducerId, epoch: ProducerEpoch| ProducerIdentity { id, epoch };
@@ -84,10 +84,10 @@ impl PartitionView {
         }
     }
 
-    /// The transactions in the log of one replica.
+    /// Returns the transactions in one replica's log.
     #[must_use]
     pub fn transactions_of(&self, replica: &ReplicaView) -> LogTransactions {
-        // A record that retention or compaction has deleted was in the log.
+        // A record that retention or compaction has deleted still counts as having been in the log.
         let has = |offset: Offset, epoch: LeaderEpoch| {
             offset < replica.end && replica.cell(offset).is_none_or(|cell| cell.epoch == epoch)
         };
@@ -98,7 +98,7 @@ impl PartitionView {
         for (offset, marker) in self.transactions.markers.iter().filter(|(offset, marker)| has(*offset, marker.leader_epoch)) {
             found.markers.insert(offset, marker.is_commit);
             let spans = found.spans.get_mut(&marker.producer.id);
-            // The first marker after a transaction's beginning ends it.
+            // A transaction is ended by the first marker after its first record.
             let ended = spans.and_then(|spans| spans.iter_mut().rfind(|span| span.first < offset));
             if let Some(span) = ended.filter(|span| span.end.is_none()) {
                 span.end = Some((offset, marker.is_commit));
@@ -109,7 +109,7 @@ impl PartitionView {
 }
 
 impl LogTransactions {
-    /// What a record has to do with transactions. `None`: nothing.
+    /// Returns the role of a record in a transaction, or `None` if the record is not transactional.
     #[must_use]
     pub fn role(&self, cell: &Cell<'_>) -> Option<TransactionRole> {
         if let Some(is_commit) = self.markers.get(&cell.offset) {
@@ -119,7 +119,7 @@ impl LogTransactions {
         let index = spans.partition_point(|span| span.first <= cell.offset).checked_sub(1)?;
         let outcome = match spans.get(index)?.end {
             None => TransactionOutcome::Open,
-            // A record after the marker is in no transaction.
+            // A record after the marker does not belong to any transaction.
             Some((marker, _)) if marker < cell.offset => return None,
             Some((_, true)) => TransactionOutcome::Committed,
             Some((_, false)) => TransactionOutcome::Aborted,
@@ -127,8 +127,8 @@ impl LogTransactions {
         Some(TransactionRole::Record(outcome))
     }
 
-    /// The offset up to which (excluded) readers with `read_committed` may read: the first record of a transaction whose marker
-    /// is missing or not committed, but at most the high watermark.
+    /// Returns the last stable offset, below which `read_committed` consumers can read. This offset is the first offset of the
+    /// earliest transaction whose marker is missing or uncommitted, capped at the high watermark.
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let spans = self.spans.values().flatten();

@@ -1,9 +1,7 @@
-//! The story of an event: what happens here, why, and what comes next.
+//! Explains an event by describing what happens, why it happens and what comes next.
 //!
-//! *What* comes from the event and the state of the cluster before and after it; *why* is the chain of causes in the trace; *next* is
-//! the next beat of the run.
-//!
-//! Called by: the screen, `explain`.
+//! The description is derived from the event and the state of the cluster before and after the event. The causes come from the
+//! trace, and the next step is the run's next key event.
 
 mod group;
 mod quorum;
@@ -18,32 +16,33 @@ use tribunal_model::event::{Event, EventText, Fact, Names, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::Duration;
 
-/// What, why and next of one event.
+/// The explanation of one event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Story {
-    /// What happens, in a sentence or three.
+    /// A description of the event, in a few sentences.
     pub what: String,
-    /// The causes, the nearest first. A message appears as its sending, not as its arrival.
+    /// The event's causes, starting with the most direct. A message is represented by the event that sent it rather than by its
+    /// arrival.
     pub why: Vec<Link>,
-    /// The next beat.
+    /// The next key event.
     pub next: Option<Link>,
 }
 
-/// Another event, as seen from the event of the story.
+/// A reference from the explained event to a related event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
     pub step: Step,
     /// The time between the two events.
     pub apart: Duration,
     pub process: ProcessId,
-    /// Process and text: `b2 fetch orders-0 at 7 to b1`.
+    /// The related event's process and text, such as `b2 sends a Fetch request to b1 (orders-0, offset 7)`.
     pub words: String,
 }
 
-/// The most causes of a story; `explain` prints them all.
+/// The maximum number of causes in an explanation. The `explain` command prints the full chain.
 const CAUSES: usize = 4;
 
-/// The story of the event at a step. Empty when there is no such step.
+/// Returns the explanation of the event at `step`. The explanation is empty if the step does not exist.
 #[must_use]
 pub fn story(events: &[Event], names: &Names, course: &Course, step: Step) -> Story {
     let Some(event) = event_at(events, step) else { return Story::default() };

@@ -1,4 +1,4 @@
-//! The stories of the metadata quorum and the controller.
+//! Explanations of metadata quorum and controller events.
 
 use super::what::StoryContext;
 use tribunal_model::event::{ControllerFact, QuorumRole, RaftFact, ResignReason, VoterSetFacts};
@@ -10,39 +10,52 @@ impl StoryContext<'_> {
         match fact {
             RaftFact::QuorumRoleChanged { role, epoch, leader } => self.quorum_role(*role, *epoch, *leader),
             RaftFact::QuorumLeaderElected { epoch } => Some(self.quorum_led(*epoch)),
-            RaftFact::VoteCast { epoch, candidate } if candidate.voter == self.event.process => {
-                Some(format!("{process} votes for itself in {epoch} and syncs that to disk before it asks for other votes."))
-            }
+            RaftFact::VoteCast { epoch, candidate } if candidate.voter == self.event.process => Some(format!(
+                "{process} votes for itself in epoch {epoch} and syncs that vote to disk before requesting votes from the \
+                 other voters.",
+                epoch = epoch.0
+            )),
             RaftFact::VoteCast { epoch, candidate } => Some(format!(
-                "{process} votes for {} in {epoch}. The vote is on disk, so it cannot vote again in this epoch, even after a crash.",
-                candidate.voter
+                "{process} votes for {} in epoch {epoch}. The vote is stored on disk, so {process} cannot vote again in this \
+                 epoch, even after a crash.",
+                candidate.voter,
+                epoch = epoch.0
             )),
             RaftFact::VoteRefused { epoch, candidate, pre_vote } => {
-                let what = if *pre_vote { "would not vote" } else { "does not vote" };
+                let what = if *pre_vote { "a pre-vote request" } else { "a vote request" };
                 Some(format!(
-                    "{process} {what} for {candidate} in {epoch}: it has a leader, or has voted already, or its log is longer than {candidate}'s."
+                    "{process} rejects {what} from {candidate} in epoch {epoch}. A voter does this if it already has a leader, \
+                     has already voted, or has a more up-to-date log than the candidate.",
+                    epoch = epoch.0
                 ))
             }
             RaftFact::QuorumLeaderResigned { epoch, why } => Some(match why {
                 ResignReason::CheckQuorum => format!(
-                    "No majority of the voters has fetched from {process} for too long, so it resigns in {epoch}: it could commit nothing, \
-                     and the others may have elected another leader."
+                    "{process} resigns in epoch {epoch}, because a majority of the voters have not fetched from it for too long. \
+                     Without a majority it cannot commit anything, and the other voters may have elected a new leader.",
+                    epoch = epoch.0
                 ),
                 ResignReason::Shutdown => format!(
-                    "{process} shuts down and resigns in {epoch}. It notifies the voters, so that they elect another leader without waiting for a timeout."
+                    "{process} is shutting down and resigns in epoch {epoch}. It notifies the voters so that they can elect a new \
+                     leader without waiting for a timeout.",
+                    epoch = epoch.0
                 ),
                 ResignReason::Removed => {
-                    format!("{process} is no longer a voter, by a committed record, so it resigns in {epoch} (KIP-853).")
+                    format!(
+                        "{process} resigns in epoch {epoch}, because a committed record has removed it from the voter set (KIP-853).",
+                        epoch = epoch.0
+                    )
                 }
             }),
             RaftFact::VotersChanged { voters } => Some(self.voters(voters)),
             RaftFact::SnapshotInstalled { end, from, .. } => Some(format!(
-                "{process} was so far behind that {from}'s log starts after the end of its own. It loads {from}'s snapshot of the metadata below \
-                 {end} instead and fetches from there."
+                "{process} has fallen so far behind that its log ends before {from}'s log starts. {process} therefore loads \
+                 {from}'s metadata snapshot and resumes fetching at offset {end}."
             )),
-            RaftFact::SnapshotTaken { end, .. } => {
-                Some(format!("{process} writes a snapshot of the metadata below {end}. The log before that may be deleted."))
-            }
+            RaftFact::SnapshotTaken { end, .. } => Some(format!(
+                "{process} writes a snapshot of the metadata below offset {end}. The log before that offset can now be \
+                 deleted."
+            )),
             _ => None,
         }
     }
@@ -51,24 +64,35 @@ impl StoryContext<'_> {
         let process = self.process();
         match role {
             QuorumRole::Prospective => Some(format!(
-                "{process} has had no contact with a quorum leader for too long. Before it raises the epoch, it asks whether the voters would elect \
-                 it: a server that was only cut off does not disturb the others that way (KIP-996)."
+                "{process} has had no contact with a quorum leader for too long. Before incrementing the epoch, it requests \
+                 pre-votes to find out whether it could win an election. Pre-votes prevent a server that was merely \
+                 disconnected from disrupting the quorum (KIP-996)."
             )),
             QuorumRole::Candidate => {
                 let needed = self.after.voters().map_or_else(String::new, |set| {
                     let count = set.voters.len();
-                    format!(" It needs {} of {count} votes.", count / 2 + 1)
+                    format!(" A candidate needs {} of {count} votes to win.", count / 2 + 1)
                 });
-                Some(format!("{process} is a candidate in {epoch}.{needed}"))
+                Some(format!("{process} becomes a candidate in epoch {epoch}.{needed}", epoch = epoch.0))
             }
             QuorumRole::Follower => {
                 let leader = leader?;
                 let was_leader = self.before.process(self.event.process).is_some_and(|known| known.quorum.active.is_some());
-                let lost = if was_leader { " What it wrote without a majority is truncated from its log." } else { "" };
-                Some(format!("{process} follows {leader} in {epoch} and fetches the metadata log from it.{lost}"))
+                let lost = if was_leader {
+                    " Any records that it wrote as leader without reaching a majority are truncated from its log."
+                } else {
+                    ""
+                };
+                Some(format!(
+                    "{process} follows {leader} in epoch {epoch} and fetches the metadata log from {leader}.{lost}",
+                    epoch = epoch.0
+                ))
             }
-            QuorumRole::Unattached => Some(format!("{process} knows no leader in quorum epoch {epoch} and waits for one.")),
-            // The events of the election and the resignation say more.
+            QuorumRole::Unattached => Some(format!(
+                "{process} knows of no quorum leader in epoch {epoch} and waits for one to be elected.",
+                epoch = epoch.0
+            )),
+            // The election and resignation events have more detailed explanations.
             QuorumRole::Resigned | QuorumRole::Leader => None,
         }
     }
@@ -76,8 +100,10 @@ impl StoryContext<'_> {
     fn quorum_led(&self, epoch: LeaderEpoch) -> String {
         let process = self.process();
         let mut text = format!(
-            "{process} has the votes of a majority and leads the metadata quorum in {epoch}. It first writes a record of its own epoch: once \
-             that is committed, so are all records before it."
+            "{process} wins a majority of the votes and becomes leader of the metadata quorum in epoch {epoch}. The new \
+             leader first writes a record in its own epoch. Once that record is committed, all earlier records are \
+             committed too.",
+            epoch = epoch.0
         );
         let others = self.after.quorum().filter(|known| known.process != self.event.process && known.is_up());
         let misled: Vec<String> = others
@@ -85,7 +111,9 @@ impl StoryContext<'_> {
             .map(|known| self.names.process(known.process).into_owned())
             .collect();
         if let Some(old) = misled.first() {
-            text.push_str(&format!(" {old} does not know yet and still acts as the leader: what it writes cannot be committed."));
+            text.push_str(&format!(
+                " {old} is unaware of the election and still acts as leader, but its writes cannot be committed."
+            ));
         }
         text
     }
@@ -96,11 +124,11 @@ impl StoryContext<'_> {
         let count = names.len();
         let majority = count / 2 + 1;
         if set.offset.0 == 0 {
-            return format!("{process} starts with the voters {}; a majority is {majority} of {count}.", names.join(", "));
+            return format!("{process} starts with the voter set {}. A majority is {majority} of {count}.", names.join(", "));
         }
         format!(
-            "From here on {process} uses the voters {}; a majority is {majority} of {count}. A voter set is used as soon as it is written, \
-             committed or not, so only one voter may change at a time (KIP-853).",
+            "{process} now uses the voter set {}. A majority is {majority} of {count}. A voter set takes effect as soon \
+             as it is written, even before it is committed, so only one voter may change at a time (KIP-853).",
             names.join(", ")
         )
     }
@@ -109,56 +137,67 @@ impl StoryContext<'_> {
         let process = self.process();
         match fact {
             ControllerFact::ControllerActivated { epoch } => Some(format!(
-                "{process} has applied all that was committed before {epoch} and is the active controller: it answers the brokers' requests now."
+                "{process} has applied every record that was committed before epoch {epoch}. It is now the active controller \
+                 and handles the brokers' requests.",
+                epoch = epoch.0
             )),
             ControllerFact::ControllerDeactivated { epoch } => Some(format!(
-                "{process} is no longer the active controller and drops its uncommitted decisions of {epoch}. It answers NOT_CONTROLLER from \
-                 here on."
+                "{process} is no longer the active controller and discards its uncommitted changes from epoch {epoch}. It now \
+                 responds to requests with NOT_CONTROLLER.",
+                epoch = epoch.0
             )),
             ControllerFact::BrokerShuttingDown { broker, .. } => Some(format!(
-                "{broker} requested a controlled shutdown. The controller elects other leaders for what it leads{} before it stops, so that no \
-                 client has to wait for a timeout.",
+                "{broker} has requested a controlled shutdown. Before the broker stops, the controller elects new leaders for \
+                 its partitions{}, so that clients do not have to wait for a timeout.",
                 self.led_by(*broker).map_or_else(String::new, |led| format!(" ({led})"))
             )),
             ControllerFact::UncleanShutdownFound { broker, .. } => Some(format!(
-                "{broker} registers after an unclean shutdown: unsynced data may be lost. It is removed from every ISR and ELR until it has caught \
-                 up (KIP-966)."
+                "{broker} registers after an unclean shutdown, so it may have lost unsynced data. The controller removes the \
+                 broker from every ISR and ELR until it has caught up (KIP-966)."
             )),
             ControllerFact::TopicDeleted { topic } => Some(format!(
-                "The topic {} is deleted. The brokers delete its logs when they apply that; a later topic of the same name has another id \
-                 (KIP-516).",
+                "The controller deletes topic {}. Each broker deletes the topic's logs when it applies this change. A later \
+                 topic with the same name will have a different ID (KIP-516).",
                 self.names.topic(*topic)
             )),
             ControllerFact::PartitionsAdded { topic, partitions } => Some(self.extended(*topic, *partitions)),
             ControllerFact::ReassignmentStarted { partition, adding, removing } => Some(format!(
-                "{} is being reassigned: it adds {} and removes {}. All of them are replicas for now; the old ones are removed once the new ones \
-                 are in the ISR.",
+                "The controller starts reassigning {} (adding {}; removing {}). For now, both the old and the new brokers are \
+                 replicas. The old replicas are removed once the new replicas have joined the ISR.",
                 self.partition(*partition),
                 self.names.brokers(*adding),
                 self.names.brokers(*removing)
             )),
             ControllerFact::ReassignmentCompleted { partition } => Some(format!(
-                "{} is reassigned: the new replicas are in the ISR, and the old ones delete their logs.",
+                "The reassignment of {} is complete. The new replicas are in the ISR, and the old replicas delete their logs.",
                 self.partition(*partition)
             )),
             ControllerFact::ReassignmentCancelled { partition } => Some(format!(
-                "The reassignment of {} is cancelled: it keeps the replicas that it had before.",
+                "The reassignment of {} is canceled, so the partition keeps its original replicas.",
                 self.partition(*partition)
             )),
             ControllerFact::LeaderElected { partition, leader: None, epoch, .. } => {
                 let elr = self.after.partition(*partition).and_then(|view| view.committed.clone()).map(|truth| truth.elr);
                 let hope = match elr.filter(|elr| !elr.is_empty()) {
-                    Some(elr) => format!(" {elr} in the ELR have every committed record: the first of them to come back may lead."),
-                    None => " It waits for one of them, unless unclean elections are allowed.".to_owned(),
+                    Some(elr) => format!(
+                        " The replicas in the ELR {elr} have every committed record, so the first one to return can be elected."
+                    ),
+                    None => " The partition stays offline until an ISR member returns, unless unclean leader election is enabled."
+                        .to_owned(),
                 };
-                Some(format!("{} has no leader in {epoch}: no member of the ISR is alive.{hope}", self.partition(*partition)))
+                Some(format!(
+                    "{} has no leader in epoch {epoch}, because no ISR member is alive.{hope}",
+                    self.partition(*partition),
+                    epoch = epoch.0
+                ))
             }
-            ControllerFact::BrokerUnfenced { broker, .. } => {
-                Some(format!("{broker} has caught up with the metadata and is unfenced: it may lead and may join its ISRs again."))
-            }
+            ControllerFact::BrokerUnfenced { broker, .. } => Some(format!(
+                "{broker} has caught up with the metadata log and is unfenced. The broker can now lead partitions and rejoin \
+                 their ISRs."
+            )),
             ControllerFact::FeatureChanged { feature, level } => Some(format!(
-                "The feature {feature} has level {level}, by a record of the metadata log: every server changes its behaviour when it applies \
-                 that record."
+                "A metadata record sets the feature {feature} to level {level}. Each server changes its behavior when it \
+                 applies that record."
             )),
             _ => None,
         }
@@ -167,12 +206,12 @@ impl StoryContext<'_> {
     fn extended(&self, topic: TopicId, partitions: u32) -> String {
         let name = self.names.topic(topic);
         format!(
-            "The topic {name} has {partitions} partitions from here on. A key may map to another partition than before, and then its old \
-             and new records have no order."
+            "Topic {name} now has {partitions} partitions. A key may now map to a different partition, in which case \
+             there is no ordering between its old and new records."
         )
     }
 
-    /// The partitions that a broker led before this event, the first few of them.
+    /// Lists the first few partitions that a broker led before this event.
     pub(super) fn led_by(&self, broker: BrokerId) -> Option<String> {
         let led = self.before.partitions().filter(|partition| partition.leader_id() == Some(broker) && !partition.is_deleted);
         let names: Vec<String> = led.map(|partition| self.partition(partition.partition)).take(5).collect();

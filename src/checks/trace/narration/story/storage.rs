@@ -1,4 +1,4 @@
-//! The stories of disks, logs and processes that fail.
+//! Explanations of disk, log and process failures.
 
 use super::what::StoryContext;
 use tribunal_model::event::{DiskFault, LogFact, ReplicaFact, WorldFact};
@@ -9,28 +9,31 @@ impl StoryContext<'_> {
         let process = self.process();
         match fact {
             LogFact::LogFenced { partition, end, why } => Some(format!(
-                "A change of {process}'s log of {} failed half-way ({}), so the state of its files is unknown. Nothing is appended at {end} until the \
-                 broker restarts: it might follow an incomplete batch (KAFKA-10778).",
+                "A change to {process}'s log of {} failed partway through ({}), so the state of the log's files is unknown. \
+                 The broker appends nothing at offset {end} until it restarts, because new records could end up after an \
+                 incomplete batch (KAFKA-10778).",
                 self.partition(*partition),
                 self.names.message(why)
             )),
             LogFact::LogRefused { partition, why } => Some(format!(
-                "{process} cannot load its log of {} ({}). It leaves the files as they are, and the replica is offline: it might serve wrong \
-                 records.",
+                "{process} cannot load its log of {} ({}). The broker leaves the files untouched and takes the replica \
+                 offline, because it might otherwise serve corrupt records.",
                 self.partition(*partition),
                 self.names.message(why)
             )),
             LogFact::LogDirectoryFailed { directory, why } => Some(format!(
-                "{process}'s log directory {directory} failed ({}). Every replica in it is offline; those in other directories are not affected. When \
-                 the last directory fails, the broker halts.",
+                "{process}'s log directory {directory} has failed ({}). Every replica in that directory is offline, but \
+                 replicas in other directories are not affected. If the last directory fails, the broker halts.",
                 self.names.message(why)
             )),
             LogFact::LogDeleted { partition } => Some(format!(
-                "{process} deletes its log of {}: by the metadata the partition is deleted or has other replicas.",
+                "{process} deletes its log of {}, because the metadata shows that the partition was deleted or moved to other \
+                 brokers.",
                 self.partition(*partition)
             )),
             LogFact::LogStartAdvanced { partition, old, new } => Some(format!(
-                "{process}'s log of {} starts at {new} now, not at {old}. A fetch below that is answered with OFFSET_OUT_OF_RANGE.",
+                "{process}'s log of {} now starts at offset {new} instead of {old}. A fetch below the new start offset fails \
+                 with OFFSET_OUT_OF_RANGE.",
                 self.partition(*partition)
             )),
             _ => None,
@@ -41,15 +44,16 @@ impl StoryContext<'_> {
         let process = self.process();
         match fact {
             ReplicaFact::ReplicaOffline { partition, why } => Some(format!(
-                "{process}'s replica of {} is offline: {}. It neither leads nor follows.",
+                "{process}'s replica of {} is offline ({}). An offline replica can be neither a leader nor a follower.",
                 self.partition(*partition),
                 self.names.message(why)
             )),
             ReplicaFact::ReplicaResigned { partition, .. } => {
-                Some(format!("{process} is no longer a replica of {}, by the metadata.", self.partition(*partition)))
+                Some(format!("According to the metadata, {process} is no longer a replica of {}.", self.partition(*partition)))
             }
             ReplicaFact::ReadReplicaChosen { partition, replica, .. } => Some(format!(
-                "{process} leads {}, but {replica} is in the consumer's own rack and has the committed records: the consumer is sent there (KIP-392).",
+                "{process} leads {}, but redirects the consumer to {replica}, which is in the consumer's rack and has the \
+                 committed records (KIP-392).",
                 self.partition(*partition)
             )),
             _ => None,
@@ -61,18 +65,20 @@ impl StoryContext<'_> {
         match fact {
             WorldFact::DiskFaulted { file, fault } => Some(self.disk_fault(*file, *fault)),
             WorldFact::DiskCorrupted { file, at } => Some(format!(
-                "{process}'s disk returns other bytes of {} than were written, at {at}. Only a checksum detects that.",
+                "{process}'s disk has corrupted {} at byte {at}. Only a checksum can detect the corruption.",
                 self.names.message(&file.to_string())
             )),
             WorldFact::ShutdownRequested {} => Some(format!(
-                "{process} starts a controlled shutdown: it hands over the partitions that it leads, writes its checkpoints, and stops."
+                "{process} starts a controlled shutdown. It will hand over the partitions that it leads, write its \
+                 checkpoints and then stop."
             )),
-            WorldFact::ProcessStopped { .. } => {
-                Some(format!("{process} has shut down cleanly: all data is on disk, and a marker file says so."))
-            }
-            WorldFact::ProcessHalted { why, .. } => {
-                Some(format!("{process} halts: {}. Running on might serve wrong data.", self.names.message(why)))
-            }
+            WorldFact::ProcessStopped { .. } => Some(format!(
+                "{process} has shut down cleanly. All of its data is on disk, and a marker file records the clean shutdown."
+            )),
+            WorldFact::ProcessHalted { why, .. } => Some(format!(
+                "{process} halts ({}), because it might serve incorrect data if it kept running.",
+                self.names.message(why)
+            )),
             _ => None,
         }
     }
@@ -81,20 +87,29 @@ impl StoryContext<'_> {
         let process = self.process();
         let file = self.names.message(&file.to_string());
         match fault {
-            DiskFault::WriteFailed => format!("{process}'s disk fails to write {file}; a first part may be on the disk."),
+            DiskFault::WriteFailed => {
+                format!("{process}'s disk fails to write {file}. Part of the data may have reached the disk.")
+            }
             DiskFault::ReadFailed => format!("{process}'s disk fails to read {file}."),
             DiskFault::SyncFailed => format!(
-                "{process}'s disk fails to sync {file}. The unsynced pages are gone from the cache, so a second sync would succeed although the data \
-                 is lost."
+                "{process}'s disk fails to sync {file}. The unsynced pages are evicted from the page cache, so a second sync \
+                 would succeed even though the data is lost."
             ),
             DiskFault::SyncLied => {
-                format!("{process}'s disk reports a sync of {file} that it did not do: it shows only when the power fails.")
+                format!(
+                    "{process}'s disk reports a successful sync of {file} without persisting the data. The problem stays hidden \
+                 until the power fails."
+                )
             }
-            DiskFault::ShortRead => format!("{process}'s disk returns fewer bytes of {file} than there are."),
-            DiskFault::BitRot => format!("{process}'s disk returns flipped bits of {file}; only a checksum detects that."),
-            DiskFault::MisdirectedWrite => format!("{process}'s disk writes {file} in the wrong place."),
+            DiskFault::ShortRead => format!("{process}'s disk returns fewer bytes than are available in {file}."),
+            DiskFault::BitRot => {
+                format!("{process}'s disk returns data from {file} with flipped bits. Only a checksum can detect the corruption.")
+            }
+            DiskFault::MisdirectedWrite => format!("{process}'s disk writes data for {file} to the wrong location."),
             DiskFault::Full => format!("{process}'s disk has no space left for {file}. Existing data stays readable."),
-            DiskFault::Stalled => format!("{process}'s disk takes far longer over {file} than usual, and {process} waits for it."),
+            DiskFault::Stalled => {
+                format!("{process}'s disk takes much longer than usual to access {file}, and {process} has to wait.")
+            }
         }
     }
 }

@@ -1,13 +1,13 @@
-//! What an event means, from the event and the state of the cluster before and after it.
+//! Describes the meaning of an event, using the state of the cluster before and after the event.
 
 use crate::trace::view::{Acked, PartitionView, View};
 use tribunal_model::event::{
     Acks, BatchFacts, ClientFact, ControllerFact, CrashKind, Event, Fact, Keys, LogFact, Names, NetworkFact, ReplicaFact,
-    TruncationReason, WorldFact,
+    TruncationReason, WorldFact, plural,
 };
 use tribunal_model::ids::{BrokerId, Offset, ProcessId, TopicPartition};
 
-/// An event with the state of the cluster before and after it.
+/// An event together with the state of the cluster before and after the event.
 pub(super) struct StoryContext<'a> {
     pub(super) event: &'a Event,
     pub(super) names: &'a Names,
@@ -21,11 +21,10 @@ pub(super) fn sentences(event: &Event, names: &Names, events: &[Event], before: 
         let words = event.text(names, events).words;
         match event.process {
             ProcessId::World => capital(&format!("{words}.")),
-            // A process's name is written as it is, at the head of a sentence too.
+            // A process name is never capitalized, even at the start of a sentence.
             process => format!("{} {words}.", names.process(process)),
         }
     };
-    let message = || format!("{}.", event.text(names, events).words);
     match &event.fact {
         Fact::Log(fact) => ctx.log(fact).or_else(|| ctx.log_trouble(fact)).or_else(|| ctx.let_go(fact)).unwrap_or_else(plain),
         Fact::Replica(fact) => ctx.replica(fact).or_else(|| ctx.replica_trouble(fact)).unwrap_or_else(plain),
@@ -35,10 +34,8 @@ pub(super) fn sentences(event: &Event, names: &Names, events: &[Event], before: 
         Fact::World(fact) => ctx.world(fact).or_else(|| ctx.disks(fact)).unwrap_or_else(plain),
         Fact::Network(NetworkFact::MessageDropped { .. }) => format!("{} Neither side is notified.", plain()),
         Fact::Network(NetworkFact::MessageHeld { .. }) => {
-            format!("{} TCP keeps it, and sends it again until it arrives or the connection is given up.", plain())
+            format!("{} TCP retransmits the message until it arrives or the connection is abandoned.", plain())
         }
-        Fact::Network(NetworkFact::MessageSent { .. }) => format!("{} sends: {}", names.process(event.process), message()),
-        Fact::Network(NetworkFact::MessageDelivered { .. }) => format!("{} receives: {}", names.process(event.process), message()),
         Fact::Group(fact) => ctx.group(fact).unwrap_or_else(plain),
         Fact::Network(_) | Fact::Fault(_) | Fact::Transaction(_) => plain(),
     }
@@ -58,23 +55,25 @@ impl StoryContext<'_> {
         match fact {
             LogFact::RecordsAppended { partition, batch } => {
                 let what = format!(
-                    "{process} appends {} to {} in {}.",
+                    "{process} appends {} to {} in epoch {}.",
                     records(batch, self.names.keys(*partition)),
                     self.partition(*partition),
-                    batch.leader_epoch
+                    batch.leader_epoch.0
                 );
                 let hw = self.knows(*partition)?;
-                Some(format!("{what} No follower has fetched it yet: the high watermark stays at {hw}."))
+                Some(format!("{what} No follower has fetched the new data yet, so the high watermark stays at {hw}."))
             }
             LogFact::RecordsReplicated { partition, from, batch } => Some(format!(
-                "{process} appends {} of {}, fetched from {from}. {from} learns that with {process}'s next fetch, from {}.",
+                "{process} appends {} of {}, fetched from {from}. {from} will learn of this progress from {process}'s next \
+                 fetch, at offset {}.",
                 records(batch, self.names.keys(*partition)),
                 self.partition(*partition),
                 batch.last.next()
             )),
             LogFact::LogTruncated { partition, from, to, why } => Some(self.truncated(*partition, *from, *to, *why)),
             LogFact::LogRecovered { recovery } => Some(format!(
-                "{process} loads {} from its disk: records {} to {} (excluded). The high watermark is that of its last checkpoint: {}.",
+                "{process} loads {} from disk. The log starts at offset {} and has log end offset {}. The high watermark is \
+                 restored to {} from the last checkpoint.",
                 self.partition(recovery.partition),
                 recovery.start,
                 recovery.end,
@@ -87,8 +86,8 @@ impl StoryContext<'_> {
     fn truncated(&self, id: TopicPartition, from: Offset, to: Offset, why: TruncationReason) -> String {
         let process = self.process();
         let reason = match why {
-            TruncationReason::DivergingEpoch => "because the logs diverge there",
-            TruncationReason::HighWatermark => "which is its own high watermark (the old rule)",
+            TruncationReason::DivergingEpoch => "because its log diverges from the leader's log at that offset",
+            TruncationReason::HighWatermark => "which is its own high watermark (the behavior before KIP-101)",
             TruncationReason::BehindLogStart => "because the leader's log starts later",
         };
         let keys = self.names.keys(id);
@@ -98,24 +97,20 @@ impl StoryContext<'_> {
             .and_then(|partition| partition.replica(self.broker()?))
             .map(|replica| replica.cells(to, from).take(4).map(|cell| named(cell.offset, keys, cell.key)).collect())
             .unwrap_or_default();
-        let gone = if gone.is_empty() {
-            String::new()
-        } else {
-            let plural = if gone.len() == 1 { "" } else { "s" };
-            format!(": it removes record{plural} {}", gone.join(", "))
-        };
-        let mut text = format!("{process} truncates its log of {} from {from} to {to}, {reason}{gone}.", self.partition(id));
+        let gone = if gone.is_empty() { String::new() } else { format!(" This removes {}.", offsets(&gone)) };
+        let mut text =
+            format!("{process} truncates its log of {} from offset {from} to offset {to}, {reason}.{gone}", self.partition(id));
         if let Some((offset, acked)) = self.lost_here(id, to, from).next() {
             let producer = self.names.process(acked.producer);
             text.push_str(&format!(
-                " That was the last copy of record {}, which had been acknowledged to {producer}.",
+                " This was the last replica that had the record at offset {}, which had been acknowledged to {producer}.",
                 named(offset, self.names.keys(id), acked.key.as_ref())
             ));
         }
         text
     }
 
-    /// The acknowledged records in `to..from` whose last copy this event removed.
+    /// Returns the acknowledged records in `to..from` that this event removed from their last remaining replica.
     fn lost_here(&self, id: TopicPartition, to: Offset, from: Offset) -> impl Iterator<Item = (Offset, Acked)> {
         let (before, after) = (self.before.partition(id), self.after.partition(id));
         let promises = before.into_iter().flat_map(move |before| {
@@ -133,53 +128,60 @@ impl StoryContext<'_> {
         match fact {
             ReplicaFact::FollowerProgressed { partition, follower, end } => {
                 let text = format!(
-                    "{follower} fetches {} from {end}. A fetch is also an acknowledgement: the follower has all records below {end}.",
+                    "{follower} fetches {} at offset {end}. A fetch also acts as an acknowledgment, because it shows that the \
+                     follower has all records below offset {end}.",
                     self.partition(*partition)
                 );
                 let hw = self.knows(*partition)?;
                 let held = if hw < *end {
-                    format!(" {process}'s high watermark is still {hw}: another member of the ISR has not fetched as much yet.")
+                    format!(" {process}'s high watermark is still {hw}, because another ISR member has not fetched that far yet.")
                 } else {
                     String::new()
                 };
                 Some(text + &held)
             }
             ReplicaFact::HighWatermarkAdvanced { partition, old, new, .. } => Some(format!(
-                "Every member of the ISR has {} below {new}, so {process} raises the high watermark {old} → {new}: these records are \
-                 committed, and consumers may read them. The followers learn it with their next fetch.",
+                "Every ISR member has all records of {} below offset {new}, so {process} advances the high watermark from \
+                 {old} to {new}. These records are now committed and visible to consumers. The followers learn the new high \
+                 watermark from their next fetch.",
                 self.partition(*partition)
             )),
             ReplicaFact::HighWatermarkLearned { partition, old, new } => Some(format!(
-                "{process} learns from a fetch answer that {} is committed below {new}, no longer only below {old}. A follower's high watermark \
-                 is one fetch behind the leader's.",
+                "{process} learns from a fetch response that the high watermark of {} has advanced from {old} to {new}. A \
+                 follower's high watermark lags one fetch behind the leader's.",
                 self.partition(*partition)
             )),
             ReplicaFact::BecameLeader { partition, epoch, end, .. } => {
                 let mut text = format!(
-                    "{process} leads {} from {epoch} on. The followers copy its log, which ends at {end}.",
-                    self.partition(*partition)
+                    "{process} becomes leader of {} in epoch {epoch}. The followers will replicate its log, whose log end offset \
+                     is {end}.",
+                    self.partition(*partition),
+                    epoch = epoch.0
                 );
                 let missing = self.missing_records(*partition, self.broker()?);
                 if let Some((offset, acked)) = missing.first() {
                     let producer = self.names.process(acked.producer);
                     text.push_str(&format!(
-                        " Record {}, acknowledged to {producer}, is not in it: it is lost.",
+                        " The record at offset {} was acknowledged to {producer} but is not in this log, so the record is lost.",
                         named(*offset, self.names.keys(*partition), acked.key.as_ref())
                     ));
                 }
                 Some(text)
             }
             ReplicaFact::BecameFollower { partition, epoch, leader: Some(leader), .. } => Some(format!(
-                "{process} follows {leader} on {} in {epoch}: it fetches from its own log end, and {leader}'s answer says whether the logs diverge.",
-                self.partition(*partition)
+                "{process} follows {leader} for {} in epoch {epoch}. The follower fetches from its own log end offset, and \
+                 {leader}'s response shows whether the two logs have diverged.",
+                self.partition(*partition),
+                epoch = epoch.0
             )),
             ReplicaFact::IsrProposed { partition, isr, .. } => Some(format!(
-                "{process} proposes the ISR {isr} for {} to the controller. Until the answer, a record must be on all members of the old and \
-                 the new ISR to be committed.",
+                "{process} asks the controller to change the ISR of {} to {isr}. Until the controller responds, a record is committed \
+                 only when all members of both the old and the new ISR have it.",
                 self.partition(*partition)
             )),
             ReplicaFact::IsrAdopted { partition, isr, .. } => Some(format!(
-                "The ISR of {} is {isr}: a record is committed once all of them have it, and only they may be elected.",
+                "The ISR of {} is now {isr}. A record is committed once every ISR member has it, and only ISR members can be \
+                 elected leader.",
                 self.partition(*partition)
             )),
             _ => None,
@@ -189,18 +191,25 @@ impl StoryContext<'_> {
     fn controller(&self, fact: &ControllerFact) -> Option<String> {
         match fact {
             ControllerFact::LeaderElected { partition, from, leader: Some(leader), epoch, clean } => {
-                let was = from.map_or_else(String::new, |from| format!(" The leader before was {from}."));
+                let was = from.map_or_else(String::new, |from| format!(" The previous leader was {from}."));
                 let rule = if *clean {
-                    "the first live member of the ISR in the order of the assignment"
+                    "because it is the first live ISR member in the replica assignment"
                 } else {
-                    "although it was not in the ISR, so that committed records may be missing from it"
+                    "even though it was not in the ISR and may be missing committed records"
                 };
-                Some(format!("The controller elects {leader} for {} in {epoch}: {rule}.{was}", self.partition(*partition)))
+                Some(format!(
+                    "The controller elects {leader} as leader of {} in epoch {epoch}, {rule}.{was}",
+                    self.partition(*partition),
+                    epoch = epoch.0
+                ))
             }
             ControllerFact::BrokerFenced { broker, .. } => {
-                let led = self.led_by(*broker).map_or_else(String::new, |led| format!(" It led {led}; another must be elected."));
+                let led = self
+                    .led_by(*broker)
+                    .map_or_else(String::new, |led| format!(" The broker led {led}, so a new leader must be elected."));
                 Some(format!(
-                    "The controller fences {broker}, whose session has expired. It leaves every ISR and leads nothing.{led}"
+                    "The controller fences {broker}, as it does whenever a broker's session expires. A fenced broker is removed \
+                     from every ISR and cannot lead any partition.{led}"
                 ))
             }
             _ => None,
@@ -210,17 +219,17 @@ impl StoryContext<'_> {
     fn client(&self, fact: &ClientFact) -> Option<String> {
         let process = self.process();
         match fact {
-            ClientFact::SendInvoked { partition, send, acks, record } => {
+            ClientFact::SendInvoked { partition, acks, record, .. } => {
                 let promise = match acks {
-                    Acks::None => "acks=0: it waits for no answer and assumes that the record is stored",
-                    Acks::Leader => "acks=1: it is acknowledged as soon as the leader has it",
-                    Acks::All => "acks=all: it is acknowledged when every member of the ISR has it",
+                    Acks::None => "With acks=0, the producer does not wait for a response and assumes that the record is written",
+                    Acks::Leader => "With acks=1, the record is acknowledged as soon as the leader has it",
+                    Acks::All => "With acks=all, the record is acknowledged once every ISR member has it",
                 };
                 let key = record
                     .key
                     .as_ref()
-                    .map_or_else(String::new, |key| format!(" ({})", self.names.keys(*partition).words(key, 24)));
-                Some(format!("{process} sends its record {send}{key} to {}, {promise}.", self.partition(*partition)))
+                    .map_or_else(String::new, |key| format!(" with key \"{}\"", self.names.keys(*partition).words(key, 24)));
+                Some(format!("{process} sends a record{key} to {}. {promise}.", self.partition(*partition)))
             }
             ClientFact::SendAcknowledged { partition, offset: Some(offset), acks, digest, .. } => {
                 let view = self.after.partition(*partition)?;
@@ -228,25 +237,28 @@ impl StoryContext<'_> {
                 let key = view.replicas.iter().find_map(|replica| replica.cell(*offset).filter(|cell| cell.digest == *digest));
                 let named = key.map_or_else(|| offset.to_string(), |cell| named(*offset, self.names.keys(*partition), cell.key));
                 let text = format!(
-                    "{process} gets the acknowledgement of record {named} of {}. It is {}",
+                    "{process} receives the acknowledgment for offset {named} of {}. The record is {}",
                     self.partition(*partition),
                     on(&holders)
                 );
                 if let Some(leader) = view.leader_id().filter(|leader| !holders.is_empty() && !holders.contains(leader)) {
                     return Some(format!(
-                        "{text}. {leader} leads by now and does not have it: it is deleted when its holder follows {leader}."
+                        "{text}. {leader} has since become leader and does not have the record, so the record will be truncated when \
+                         its replica follows {leader}."
                     ));
                 }
                 let outlook = match (acks, holders.len()) {
-                    // acks=0 has no acknowledgement with an offset, so the others are acks=1: it promises the leader's copy only.
-                    (Acks::All, _) => ", and every member of the ISR has it: no clean election can lose it.",
-                    (_, 0 | 1) => ": if that replica fails now, the record is lost.",
+                    // With acks=0 no acknowledgment carries an offset, so the remaining cases use acks=1, which guarantees only
+                    // that the leader has the record.
+                    (Acks::All, _) => ". Every ISR member has the record, so no clean election can lose it.",
+                    (_, 0 | 1) => ". If that replica fails now, the record will be lost.",
                     _ => ".",
                 };
                 Some(text + outlook)
             }
-            ClientFact::SendUnknown { partition, send, code, .. } => Some(format!(
-                "{process} gives up its record {send} to {} ({}). It cannot know whether the record is stored: it may appear later.",
+            ClientFact::SendUnknown { partition, code, .. } => Some(format!(
+                "{process} stops retrying a record for {} ({}). The producer cannot know whether the record was written, and \
+                 the record may still appear in the log.",
                 self.partition(*partition),
                 code.name()
             )),
@@ -271,7 +283,7 @@ impl StoryContext<'_> {
                 continue;
             }
             let overwritten = partition.overwritten.iter().map(|(offset, acked)| (*offset, acked));
-            // Records below the log start were deleted by retention or DeleteRecords (KIP-107), and are not lost.
+            // Records below the log start offset were deleted by retention or DeleteRecords (KIP-107) and do not count as lost.
             let start = partition.leader().map_or_else(|| partition.start(), |leader| leader.start);
             let keys = self.names.keys(partition.partition);
             let all = overwritten.chain(partition.acked.range(start, Offset(u64::MAX)));
@@ -279,7 +291,7 @@ impl StoryContext<'_> {
                 !partition.is_forgotten(*offset) && partition.holders(*offset, acked.digest).next().is_none()
             });
             lost.extend(gone.map(|(offset, acked)| {
-                format!("{} of {}", named(offset, keys, acked.key.as_ref()), self.partition(partition.partition))
+                format!("offset {} of {}", named(offset, keys, acked.key.as_ref()), self.partition(partition.partition))
             }));
         }
         let deleted_text = match deleted {
@@ -288,12 +300,12 @@ impl StoryContext<'_> {
             _ => format!(" {deleted} acknowledged records were deleted with their topics."),
         };
         let lost_text = match lost.as_slice() {
-            [] => format!("Every {}acknowledged record is still in some log.", if deleted > 0 { "other " } else { "" }),
-            [one] => format!("One acknowledged record is in no log any more: record {one}."),
+            [] => format!("Every {}acknowledged record is still in at least one log.", if deleted > 0 { "other " } else { "" }),
+            [one] => format!("One acknowledged record is no longer in any log: {one}."),
             several => {
                 let first = several.iter().take(4).map(String::as_str).collect::<Vec<_>>().join(", ");
                 let more = if several.len() > 4 { ", …" } else { "" };
-                format!("{} acknowledged records are in no log any more: {first}{more}.", several.len())
+                format!("{} acknowledged records are no longer in any log: {first}{more}.", several.len())
             }
         };
         format!("The run ends.{deleted_text} {lost_text}")
@@ -301,8 +313,8 @@ impl StoryContext<'_> {
 
     fn crashed(&self, kind: CrashKind) -> String {
         let what = match kind {
-            CrashKind::Process => "crashes. Its disk is intact",
-            CrashKind::Power => "loses power. Unsynced data may be lost",
+            CrashKind::Process => "crashes, but its disk is intact",
+            CrashKind::Power => "loses power, so unsynced data may be lost",
             CrashKind::DiskReplaced => "crashes and loses its disk",
         };
         let mut text = format!("{} {what}.", self.process());
@@ -310,7 +322,10 @@ impl StoryContext<'_> {
         let led: Vec<&PartitionView> = self.before.partitions().filter(|partition| partition.leader_id() == Some(broker)).collect();
         if !led.is_empty() {
             let names: Vec<String> = led.iter().take(4).map(|partition| self.partition(partition.partition)).collect();
-            text.push_str(&format!(" It led {}: until another leader is elected, nobody can write there.", names.join(", ")));
+            text.push_str(&format!(
+                " The broker led {}. Producers cannot write there until a new leader is elected.",
+                names.join(", ")
+            ));
         }
         for partition in self.before.partitions() {
             let alone = partition.acked.iter().find(|(offset, acked)| {
@@ -322,7 +337,7 @@ impl StoryContext<'_> {
                 let key = partition.replica(broker).and_then(|replica| replica.cell(offset)).and_then(|cell| cell.key);
                 let producer = self.names.process(acked.producer);
                 text.push_str(&format!(
-                    " Record {} was acknowledged to {producer} and is on no other replica.",
+                    " The record at offset {} was acknowledged to {producer} but is on no other replica.",
                     named(offset, self.names.keys(partition.partition), key)
                 ));
             }
@@ -330,7 +345,7 @@ impl StoryContext<'_> {
         text
     }
 
-    /// What a crashed consumer had processed, and where its group continues.
+    /// Describes how far a crashed consumer had processed each partition and where its group will resume.
     fn left_by_consumer(&self) -> String {
         let mut text = String::new();
         for partition in self.before.partitions() {
@@ -339,16 +354,19 @@ impl StoryContext<'_> {
             let name = self.partition(partition.partition);
             let committed = partition.committed_by(group.as_str());
             let next = match committed {
-                None => format!("{group} has committed nothing and starts over"),
+                None => format!("Group {group} has no committed offset, so it will start over"),
                 Some(offset) if offset < processed => {
-                    format!("{group} has committed {offset} and reads the records from there again")
+                    format!("Group {group} has committed only offset {offset}, so it will reprocess the records from there")
                 }
                 Some(offset) if offset > processed => {
-                    format!("{group} has committed {offset}: the records from {processed} on are never processed")
+                    format!(
+                        "Group {group} has already committed offset {offset}, so the records from offset {processed} up to that \
+                     commit will never be processed"
+                    )
                 }
-                Some(offset) => format!("{group} has committed {offset} and continues there"),
+                Some(offset) => format!("Group {group} has committed offset {offset} and will resume there"),
             };
-            text += &format!(" It had processed {name} below {processed}; {next}.");
+            text += &format!(" The consumer had processed {name} below offset {processed}. {next}.");
         }
         text
     }
@@ -360,12 +378,12 @@ impl StoryContext<'_> {
         }
     }
 
-    /// The high watermark as this process knows it after the event.
+    /// Returns this process's high watermark after the event.
     fn knows(&self, id: TopicPartition) -> Option<Offset> {
         Some(self.after.partition(id)?.replica(self.broker()?)?.high_watermark)
     }
 
-    /// Acknowledged records that are missing in a replica's log.
+    /// Returns the acknowledged records that are missing from a replica's log.
     fn missing_records(&self, id: TopicPartition, broker: BrokerId) -> Vec<(Offset, Acked)> {
         let Some(partition) = self.after.partition(id) else { return Vec::new() };
         let Some(replica) = partition.replica(broker) else { return Vec::new() };
@@ -387,15 +405,20 @@ fn records(batch: &BatchFacts, keys: Keys) -> String {
     let names: Vec<String> = batch.records.iter().take(4).map(|record| named(record.offset, keys, record.key.as_ref())).collect();
     let more = batch.records.len().saturating_sub(4);
     let more = if more > 0 { format!(" and {more} more") } else { String::new() };
-    let plural = if batch.records.len() == 1 { "" } else { "s" };
-    format!("record{plural} {}{more}", names.join(", "))
+    format!("{}{more}", offsets(&names))
+}
+
+/// Lists formatted offsets, as in `offset 1 (a)` or `offsets 1 (a), 2 (b)`.
+fn offsets(names: &[String]) -> String {
+    let noun = if names.len() == 1 { "offset".to_owned() } else { plural("offset") };
+    format!("{noun} {}", names.join(", "))
 }
 
 fn named(offset: Offset, keys: Keys, key: Option<&bytes::Bytes>) -> String {
     key.map_or_else(|| offset.to_string(), |key| format!("{offset} ({})", keys.words(key, most(keys))))
 }
 
-/// The most characters of a key. Decoded keys of groups are longer.
+/// Returns the maximum displayed length of a key. The decoded keys of internal topics need more room.
 fn most(keys: Keys) -> usize {
     match keys {
         Keys::Users => 12,
@@ -405,8 +428,8 @@ fn most(keys: Keys) -> usize {
 
 fn on(holders: &[BrokerId]) -> String {
     match holders {
-        [] => "on no replica".to_owned(),
-        [one] => format!("on {one} only"),
+        [] => "not on any replica".to_owned(),
+        [one] => format!("only on {one}"),
         [most @ .., last] => {
             let most: Vec<String> = most.iter().map(ToString::to_string).collect();
             format!("on {} and {last}", most.join(", "))
