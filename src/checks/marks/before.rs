@@ -1,4 +1,5 @@
-//! What was so before an event, as far as the marks need it: who leads, how long the logs are, who is down, what is open.
+//! The cluster state before an event, limited to what the coverage points need. The state includes leaders, log lengths, stopped
+//! processes and open transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,21 +12,21 @@ use tribunal_model::ids::{BrokerId, BrokerSet, LeaderEpoch, Offset, ProcessId, P
 use tribunal_model::sorted::{SortedMap, SortedSet};
 use tribunal_model::time::{Duration, Instant};
 
-/// The newest leader of a partition.
+/// The most recent leader of a partition.
 #[derive(Clone, Copy, Debug)]
 struct Leader {
     process: ProcessId,
     epoch: LeaderEpoch,
-    /// Where its log ended when it began to lead.
+    /// The leader's log end offset when it took over.
     end: Offset,
 }
 
-/// A replica, as its own events tell of it.
+/// The state of a replica according to its own events.
 #[derive(Clone, Copy, Debug, Default)]
 struct Replica {
     end: Offset,
     high_watermark: Offset,
-    /// Its cleaner has begun, and not ended.
+    /// Whether the log cleaner is currently compacting the replica's log.
     is_cleaning: bool,
 }
 
@@ -33,37 +34,37 @@ struct Replica {
 pub(super) struct Before {
     leaders: SortedMap<TopicPartition, Leader>,
     replicas: SortedMap<(TopicPartition, ProcessId), Replica>,
-    /// The controller's decisions.
+    /// The committed metadata of each partition.
     partitions: SortedMap<TopicPartition, Arc<PartitionFacts>>,
-    /// Who was eligible to lead before the last of them (KIP-966).
+    /// Each partition's eligible leader replicas before the latest metadata change (KIP-966).
     eligible: SortedMap<TopicPartition, BrokerSet>,
-    /// The partitions whose leader has proposed an ISR, and has no answer yet.
+    /// The partitions whose leader has a pending ISR proposal.
     proposed: SortedSet<TopicPartition>,
     down: SortedSet<ProcessId>,
-    /// When each process last started.
+    /// The time at which each process last started.
     started: SortedMap<ProcessId, Instant>,
     paused: SortedSet<ProcessId>,
     leaving: SortedSet<ProcessId>,
     cut: SortedSet<(ProcessId, ProcessId)>,
     roles: SortedMap<ProcessId, QuorumRole>,
     quorum_leader: Option<ProcessId>,
-    /// The epoch of each voter's last vote, and when it was.
+    /// The epoch and time of each voter's most recent vote.
     votes: SortedMap<ProcessId, (LeaderEpoch, Instant)>,
     groups: SortedMap<GroupId, GroupState>,
     coordinators: SortedMap<TopicPartition, ProcessId>,
-    /// Two levels, so that a lookup needs no copy of the group's id.
+    /// The committed offsets. The maps are nested so that a lookup does not have to clone the group ID.
     committed: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
-    /// The partitions that consumers believe to own.
+    /// The consumers that claim to own each partition.
     owned: BTreeMap<(GroupId, TopicPartition), BTreeSet<ProcessId>>,
     open: SortedMap<TopicPartition, SortedSet<ProducerId>>,
     deciding: SortedMap<ProducerId, TransactionState>,
 }
 
-/// A process that started this short a time ago is still busy with its start.
+/// The period after a process starts during which the process counts as still starting up.
 const START: Duration = Duration::from_millis(300);
 
 impl Before {
-    /// Another process leads by now.
+    /// Returns whether another process has become the partition's leader.
     pub(super) fn is_deposed(&self, process: ProcessId, partition: TopicPartition) -> bool {
         self.leaders.get(&partition).is_some_and(|leader| leader.process != process)
     }
@@ -76,7 +77,7 @@ impl Before {
         self.leaders.values().any(|leader| leader.process == process)
     }
 
-    /// Whether another leader has written this record.
+    /// Returns whether an earlier leader wrote the record at `offset`.
     pub(super) fn is_of_former_leader(&self, partition: TopicPartition, offset: Offset) -> bool {
         self.leaders.get(&partition).is_some_and(|leader| offset < leader.end)
     }
@@ -111,7 +112,7 @@ impl Before {
         self.partitions.get(&partition).map(AsRef::as_ref)
     }
 
-    /// Whether a broker was eligible to lead until the newest decision.
+    /// Returns whether a broker was an eligible leader replica before the latest metadata change.
     pub(super) fn was_eligible(&self, broker: BrokerId, partition: TopicPartition) -> bool {
         self.eligible.get(&partition).is_some_and(|eligible| eligible.contains(broker))
     }
@@ -149,7 +150,7 @@ impl Before {
         brokers.filter(|broker| !self.is_down(**broker)).all(|broker| *broker == last)
     }
 
-    /// Whether a controller is cut off from another one, and hears some broker.
+    /// Returns whether a controller is partitioned from another controller but can still reach at least one broker.
     pub(super) fn hears_brokers_only(&self, controller: ProcessId) -> bool {
         let is_cut = |other: &ProcessId| self.cut.contains(&(controller, *other)) || self.cut.contains(&(*other, controller));
         let is_controller = |process: &&ProcessId| matches!(process, ProcessId::Controller(_)) && **process != controller;
@@ -187,18 +188,18 @@ impl Before {
         self.committed.get(group).and_then(|offsets| offsets.get(&partition)).copied().unwrap_or(Offset::ZERO)
     }
 
-    /// Whether another consumer believes that it owns one of these partitions.
+    /// Returns whether another consumer claims to own any of `partitions`.
     pub(super) fn has_other_owner(&self, process: ProcessId, group: &GroupId, partitions: &[TopicPartition]) -> bool {
         let owners = partitions.iter().filter_map(|partition| self.owned.get(&(group.clone(), *partition)));
         owners.flatten().any(|owner| *owner != process)
     }
 
-    /// The number of transactions that are open in a partition.
+    /// Returns the number of open transactions in a partition.
     pub(super) fn open_transactions(&self, partition: TopicPartition) -> usize {
         self.open.get(&partition).map_or(0, SortedSet::len)
     }
 
-    /// The state of the producer's transaction, as its coordinator has it.
+    /// Returns the state of the producer's transaction according to its coordinator.
     pub(super) fn transaction(&self, producer: ProducerId) -> Option<TransactionState> {
         self.deciding.get(&producer).copied()
     }

@@ -1,14 +1,9 @@
-//! Marks: rare situations, each with a name. A search that has never been there says nothing about them.
+//! Coverage points, which are named, rarely occurring situations that a run can reach.
 //!
-//! A failure is a sentence about the runs that were made. What `explore` reports as "0 failed" is worth as much as the situations
-//! that those runs came into; the marks tell which ones they were, and which none has reached.
+//! When `explore` reports "0 failed", that result applies only to the situations that the runs actually reached. Coverage points
+//! show which situations were reached and which remain untested.
 //!
-//! | to understand | read |
-//! |---|---|
-//! | the situations, one line each | `table` |
-//! | what was so before the event | `before` |
-//!
-//! Called by: `trial`, with every event of a run of many.
+//! The `table` module defines the coverage points, and the `before` module tracks the cluster state that their conditions use.
 
 mod before;
 mod table;
@@ -19,18 +14,18 @@ use tribunal_model::event::{Event, Fact, NetworkFact};
 
 pub use table::MARKS;
 
-/// A rare situation.
+/// A coverage point, which is a rare situation that a run may reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mark {
     /// The name that `explore` prints.
     pub label: &'static str,
     /// The identifier in results files and under the JSON key `marks`. The identifier never changes.
     pub name: &'static str,
-    /// One sentence.
+    /// A one-sentence description of the situation.
     pub text: &'static str,
 }
 
-/// The marks that a run has reached so far.
+/// Tracks the coverage points that a run has reached so far.
 #[derive(Clone, Debug, Default)]
 pub struct Marks {
     reached: Reached,
@@ -38,10 +33,10 @@ pub struct Marks {
 }
 
 impl Marks {
-    /// Takes up an event. Events come in the order of their steps.
+    /// Processes an event. Events must be passed in step order.
     #[inline]
     pub fn observe(&mut self, event: &Event) {
-        // Two thirds of all events. No mark is about them, and nothing changes with them.
+        // These events make up two thirds of a trace. They trigger no coverage point and change no tracked state.
         if let Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }) = &event.fact {
             return;
         }
@@ -49,7 +44,7 @@ impl Marks {
         self.before.apply(event);
     }
 
-    /// The marks that were reached, in the order of [`MARKS`].
+    /// Returns the coverage points that were reached, in the order of [`MARKS`].
     pub fn reached(&self) -> impl Iterator<Item = &'static Mark> + use<> {
         self.reached.marks()
     }

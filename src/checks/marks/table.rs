@@ -1,7 +1,8 @@
-//! The table of marks: a name, a sentence, and the event at which the situation is there. `before` is what was so until then.
+//! The table of coverage points. Each entry has a name, a description and a pattern for the event that reaches the coverage point.
+//! A pattern's guard can inspect `before`, which is the cluster state before the event.
 //!
-//! `"id" as "label"` gives a coverage point a new name for users, while stored results keep the identifier.
-//! A new mark is one line. At most 64 stand under one kind of event. `MessageSent` and `MessageDelivered` do not get here.
+//! The form `"id" as "label"` gives a coverage point a new user-facing name, while stored results keep the identifier. Each event
+//! category can have at most 64 coverage points. `MessageSent` and `MessageDelivered` events are never matched.
 
 use super::Mark;
 use super::before::Before;
@@ -15,16 +16,16 @@ use tribunal_model::ids::{Incarnation, LeaderEpoch, Offset, ProcessId, TopicPart
 
 macro_rules! marks {
     (|$event:ident, $before:ident| $($group:ident: $kind:ident { $($name:literal $(as $label:literal)? $text:literal $pattern:pat $(if $guard:expr)?,)* })*) => {
-        /// All marks, by the kind of event that shows them.
+        /// All coverage points, grouped by event category.
         pub const MARKS: &[Mark] = &[$($(Mark { label: [$($label,)? $name][0], name: $name, text: $text }),*),*];
 
-        /// One bit for each mark.
+        /// The set of reached coverage points, with one bit for each point.
         #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
         pub(super) struct Reached { $($group: u64),* }
 
         impl Reached {
-            #[allow(unused_assignments, reason = "nothing stands behind the last mark")]
-            #[allow(clippy::too_many_lines, reason = "it is a table")]
+            #[allow(unused_assignments, reason = "the shift after the last coverage point is never used")]
+            #[allow(clippy::too_many_lines, reason = "the function expands to the whole table")]
             pub(super) fn observe(&mut self, $event: &Event, $before: &Before) {
                 match &$event.fact {
                     $(Fact::$kind(fact) => {
@@ -51,349 +52,404 @@ macro_rules! marks {
 marks! {
     |event, before|
     network: Network {
-        "dead-before-the-answer" "A process dies after it has acted, before its answer leaves."
+        "dead-before-the-answer" as "crash-before-message-is-sent"
+            "A process crashes after handling a request but before its response is transmitted."
             NetworkFact::MessageDropped { why: DropReason::SenderDied, .. },
-        "nobody-at-home" as "message-to-stopped-process" "A message arrives at a machine that is down or has restarted."
+        "nobody-at-home" as "message-to-stopped-process" "A message arrives at a process that is down or has restarted."
             NetworkFact::MessageDropped { why: DropReason::DeadPeer, .. },
-        "connection-gives-up" "A connection does not come about in time."
+        "connection-gives-up" as "connection-setup-timeout" "A connection attempt times out."
             NetworkFact::ConnectionClosed { why: CloseReason::SetupTimedOut, .. },
-        "request-twice" "A request arrives a second time, over another connection."
+        "request-twice" as "duplicate-request" "A request is delivered a second time on another connection."
             NetworkFact::MessageDuplicated { .. },
     }
     log: Log {
-        "deposed-leader-appends" "A leader that does not know of its successor stores records."
+        "deposed-leader-appends" as "stale-leader-appends" "A stale leader appends records, unaware that it has been replaced."
             LogFact::RecordsAppended { partition, .. } if before.is_deposed(event.process, *partition),
-        "truncated-to-epoch" "A replica removes records that its new leader does not have."
+        "truncated-to-epoch" as "diverged-log-truncated" "A replica truncates records that its new leader does not have."
             LogFact::LogTruncated { partition, why: TruncationReason::DivergingEpoch, .. } if *partition != TopicPartition::METADATA,
-        "truncated-below-high-watermark" "A replica removes records below the high watermark that it knew."
+        "truncated-below-high-watermark" "A replica truncates its log below its own high watermark."
             LogFact::LogTruncated { partition, to, .. } if *to < before.high_watermark(event.process, *partition),
-        "truncated-behind-log-start" "A replica begins anew: all that it has is deleted on its leader."
+        "truncated-behind-log-start" as "truncated-to-leader-log-start"
+            "A replica discards its entire log, because the leader has already deleted those offsets."
             LogFact::LogTruncated { why: TruncationReason::BehindLogStart, .. },
-        "truncated-open-transaction" "A replica removes records while a transaction is open in the partition."
+        "truncated-open-transaction" as "truncated-during-transaction"
+            "A replica truncates its log while a transaction is open in the partition."
             LogFact::LogTruncated { partition, .. } if before.open_transactions(*partition) > 0,
-        "truncated-while-cleaned" "A replica removes records while its cleaner works on that log."
+        "truncated-while-cleaned" as "truncated-during-compaction"
+            "A replica truncates its log while the log cleaner is compacting it."
             LogFact::LogTruncated { partition, .. } if before.is_cleaning(event.process, *partition),
-        "truncated-metadata" "A controller or broker removes metadata that was never committed."
+        "truncated-metadata" as "metadata-log-truncated"
+            "A controller or broker truncates uncommitted records from its metadata log."
             LogFact::LogTruncated { partition: TopicPartition::METADATA, .. },
-        "empty-log-again" "A replica that had records begins with an empty log."
+        "empty-log-again" as "log-recreated-empty" "A replica that previously had records starts over with an empty log."
             LogFact::LogCreated { partition } if before.end(event.process, *partition) > Offset::ZERO,
-        "torn-batch" "A restarted replica finds a batch that was written in part."
+        "torn-batch" "A restarted replica finds a partially written batch."
             LogFact::LogRecovered { recovery } if recovery.torn_bytes > 0,
-        "recovered-shorter" "A restarted replica has lost records that it had stored."
+        "recovered-shorter" as "records-lost-on-restart" "A restarted replica has lost records that it had appended."
             LogFact::LogRecovered { recovery } if recovery.end < before.end(event.process, recovery.partition),
-        "recovered-below-high-watermark" "A restarted replica has lost records that were committed."
+        "recovered-below-high-watermark" as "committed-records-lost-on-restart" "A restarted replica has lost committed records."
             LogFact::LogRecovered { recovery } if recovery.end < before.high_watermark(event.process, recovery.partition),
-        "high-watermark-forgotten" "A restarted replica knows a lower high watermark than before."
+        "high-watermark-forgotten" as "lower-high-watermark-after-restart"
+            "A replica restarts with a lower high watermark than it had before."
             LogFact::LogRecovered { recovery } if recovery.high_watermark < before.high_watermark(event.process, recovery.partition),
-        "log-fenced" "A change of a log's files fails half-way, and nothing is appended to it any more."
+        "log-fenced" "A change to a log's files fails partway through, and the log stops accepting appends."
             LogFact::LogFenced { .. },
-        "log-unreadable" "A replica's files are damaged beyond recovery."
+        "log-unreadable" "A replica's log files are damaged beyond recovery."
             LogFact::LogRefused { .. },
-        "log-directory-failed" "A log directory fails, and all replicas in it are offline."
+        "log-directory-failed" "A log directory fails, which takes all of its replicas offline."
             LogFact::LogDirectoryFailed { .. },
-        "swap-completed" "A broker died while it swapped cleaned segments, and its next life completes that."
+        "swap-completed" as "segment-swap-completed"
+            "A broker crashes while swapping in cleaned segments and completes the swap after restarting."
             LogFact::SwapRecovered { was_completed: true, .. },
-        "swap-reverted" "A broker died while it swapped cleaned segments, and its next life reverts that."
+        "swap-reverted" as "segment-swap-reverted"
+            "A broker crashes while swapping in cleaned segments and reverts the swap after restarting."
             LogFact::SwapRecovered { was_completed: false, .. },
-        "cleaned-beside-transaction" "A log is cleaned while a transaction is open in it."
+        "cleaned-beside-transaction" as "compaction-during-transaction" "A log is compacted while it contains an open transaction."
             LogFact::CleaningStarted { partition, .. } if before.open_transactions(*partition) > 0,
-        "cleaned-aborted-records" "The cleaner removes records of an aborted transaction."
+        "cleaned-aborted-records" as "compaction-removes-aborted-records"
+            "The log cleaner removes the records of an aborted transaction."
             LogFact::SegmentCleaned { cleaned } if cleaned.dropped.iter().any(|(_, why)| *why == CleaningReason::Aborted),
-        "cleaned-tombstone" "The cleaner removes a tombstone whose time is over."
+        "cleaned-tombstone" as "compaction-removes-tombstone" "The log cleaner removes a tombstone that is past its delete horizon."
             LogFact::SegmentCleaned { cleaned } if cleaned.dropped.iter().any(|(_, why)| *why == CleaningReason::Tombstone),
-        "cleaning-failed" "The cleaner fails on a log, and gives it up."
+        "cleaning-failed" as "compaction-failed" "The log cleaner fails on a log and marks the log as uncleanable."
             LogFact::CleaningFailed { .. },
-        "segment-too-old" "Retention deletes a segment because of its age."
+        "segment-too-old" as "time-based-retention" "Retention deletes a segment because of its age."
             LogFact::SegmentDeleted { segment } if segment.why == RetentionReason::Time,
-        "segment-too-much" "Retention deletes a segment because of the log's size."
+        "segment-too-much" as "size-based-retention" "Retention deletes a segment because the log is too large."
             LogFact::SegmentDeleted { segment } if segment.why == RetentionReason::Size,
-        "segment-follows-leader" "A replica deletes a segment because its leader has."
+        "segment-follows-leader" as "segment-below-log-start-deleted"
+            "A replica deletes a segment that is below the log start offset."
             LogFact::SegmentDeleted { segment } if segment.why == RetentionReason::BelowLogStart,
-        "segment-deleted-on-deposed-leader" "A leader that does not know of its successor deletes a segment."
+        "segment-deleted-on-deposed-leader" as "stale-leader-deletes-segment"
+            "A stale leader deletes a segment, unaware that it has been replaced."
             LogFact::SegmentDeleted { segment } if before.is_deposed(event.process, segment.partition),
-        "batch-recognised" "A batch that is sent again is recognised by its sequence number."
+        "batch-recognised" as "duplicate-batch-detected"
+            "A leader uses sequence numbers to detect that a retried batch is a duplicate."
             LogFact::BatchRecognised { .. },
-        "batch-recognised-by-successor" "A leader recognises a repeated batch that its predecessor stored."
+        "batch-recognised-by-successor" as "duplicate-batch-detected-by-new-leader"
+            "A leader detects a duplicate of a batch that an earlier leader stored."
             LogFact::BatchRecognised { partition, base, .. } if before.is_of_former_leader(*partition, *base),
-        "producer-forgotten" "A replica forgets an idempotent producer after a long silence."
+        "producer-forgotten" as "producer-state-expired"
+            "A replica expires the state of an idempotent producer that has been idle for too long."
             LogFact::ProducersForgotten { .. },
-        "two-transactions" "Two transactions are open in a partition at once."
+        "two-transactions" as "concurrent-transactions-in-partition"
+            "Two transactions are open in the same partition at the same time."
             LogFact::TransactionBegan { partition, .. } if before.open_transactions(*partition) > 0,
-        "transaction-under-two-leaders" "A transaction ends under another leader than the one that stored its first record."
+        "transaction-under-two-leaders" as "leader-change-during-transaction"
+            "A partition's leader changes between a transaction's first record and its marker."
             LogFact::TransactionEnded { partition, first: Some(first), .. } if before.is_of_former_leader(*partition, *first),
-        "marker-without-records" "A transaction ends in a partition to which it has written nothing."
+        "marker-without-records" "A transaction marker is written to a partition in which the transaction has no records."
             LogFact::TransactionEnded { first: None, .. },
-        "marker-after-next-began" "A marker is stored while its producer's next transaction is open already."
+        "marker-after-next-began" as "marker-during-next-transaction"
+            "A transaction marker is written after the producer's next transaction has already started."
             LogFact::TransactionEnded { producer, .. } if before.transaction(*producer) == Some(TransactionState::Ongoing),
-        "log-moved-away" "A replica's log is deleted: its partition has moved, or its topic is gone."
+        "log-moved-away" as "replica-log-deleted"
+            "A replica's log is deleted because the partition was reassigned or the topic was deleted."
             LogFact::LogDeleted { .. },
     }
     replica: Replica {
-        "longer-stale-log" "A leader is elected while another broker has a longer log."
+        "longer-stale-log" as "new-leader-has-shorter-log" "A broker becomes leader while another broker has a longer log."
             ReplicaFact::BecameLeader { partition, end, .. } if before.has_longer_log_elsewhere(event.process, *partition, *end),
-        "leader-behind-high-watermark" "A new leader knows a lower high watermark than another broker."
+        "leader-behind-high-watermark" as "new-leader-has-lower-high-watermark"
+            "A new leader has a lower high watermark than another broker."
             ReplicaFact::BecameLeader { partition, high_watermark, .. }
                 if before.has_higher_watermark_elsewhere(event.process, *partition, *high_watermark),
-        "leader-alone" "A leader begins with an ISR of itself."
+        "leader-alone" as "new-leader-is-only-isr-member" "A new leader is the only member of the ISR."
             ReplicaFact::BecameLeader { isr, .. } if isr.len() == 1,
-        "leader-after-itself" "A leader is followed by itself in a new epoch."
+        "leader-after-itself" as "same-leader-in-new-epoch" "A broker remains the leader in a new leader epoch."
             ReplicaFact::BecameLeader { partition, .. } if before.leads(event.process, *partition),
         "follower-without-leader" "A replica learns that its partition has no leader."
             ReplicaFact::BecameFollower { leader: None, .. },
-        "deposed-leader-commits" "A leader that does not know of its successor raises its high watermark."
+        "deposed-leader-commits" as "stale-leader-advances-high-watermark"
+            "A stale leader advances its high watermark, unaware that it has been replaced."
             ReplicaFact::HighWatermarkAdvanced { partition, .. } if before.is_deposed(event.process, *partition),
-        "isr-shrinks-for-lag" "A leader proposes an ISR without a follower that lags."
+        "isr-shrinks-for-lag" "A leader proposes removing a lagging follower from the ISR."
             ReplicaFact::IsrProposed { isr, maximal, .. } if isr.len() < maximal.len(),
-        "isr-shrinks-to-leader" "A leader proposes to go on alone."
+        "isr-shrinks-to-leader" "A leader proposes an ISR that contains only the leader."
             ReplicaFact::IsrProposed { isr, .. } if isr.len() == 1,
-        "commit-beside-isr-proposal" "A leader commits while its proposal of an ISR is not answered."
+        "commit-beside-isr-proposal" as "commit-during-pending-isr-change"
+            "A leader advances its high watermark while an ISR change is pending."
             ReplicaFact::HighWatermarkAdvanced { partition, .. } if before.has_open_proposal(*partition),
-        "isr-proposal-of-deposed-leader" "A deposed leader proposes an ISR."
+        "isr-proposal-of-deposed-leader" as "isr-change-from-stale-leader" "A stale leader proposes an ISR change."
             ReplicaFact::IsrProposalRefused { code: ErrorCode::FencedLeaderEpoch | ErrorCode::NotLeaderOrFollower, .. },
-        "isr-proposal-overtaken" "The partition has changed before a leader's proposal of an ISR arrives."
+        "isr-proposal-overtaken" as "isr-change-with-stale-partition-epoch"
+            "A partition's metadata changes before the leader's ISR proposal reaches the controller."
             ReplicaFact::IsrProposalRefused { code: ErrorCode::InvalidUpdateVersion, .. },
-        "isr-proposal-names-unfit-broker" "A leader proposes an ISR with a broker that may not be in it."
+        "isr-proposal-names-unfit-broker" as "isr-change-with-ineligible-replica"
+            "A leader proposes an ISR that includes an ineligible broker."
             ReplicaFact::IsrProposalRefused { code: ErrorCode::IneligibleReplica, .. },
-        "write-to-old-leader" "A producer writes to a broker that does not lead any more."
+        "write-to-old-leader" "A producer writes to a broker that is no longer the leader."
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::NotLeaderOrFollower, .. },
-        "read-from-old-leader" "Somebody fetches from a broker that does not lead any more."
+        "read-from-old-leader" "A consumer or follower fetches from a broker that is no longer the leader."
             ReplicaFact::RequestRefused { api: ApiKey::Fetch, code: ErrorCode::NotLeaderOrFollower, .. },
-        "old-epoch-refused" "A request has an older leader epoch than its broker."
+        "old-epoch-refused" as "fenced-leader-epoch" "A broker rejects a request that carries an outdated leader epoch."
             ReplicaFact::RequestRefused { code: ErrorCode::FencedLeaderEpoch, .. },
-        "new-epoch-refused" "A request has a leader epoch that its broker has not heard of."
+        "new-epoch-refused" as "unknown-leader-epoch" "A broker rejects a request that carries a leader epoch newer than its own."
             ReplicaFact::RequestRefused { code: ErrorCode::UnknownLeaderEpoch, .. },
-        "too-few-in-sync" "A write with acks=all is refused: too few replicas are in sync."
+        "too-few-in-sync" as "not-enough-replicas" "A leader rejects an acks=all write because too few replicas are in sync."
             ReplicaFact::RequestRefused { code: ErrorCode::NotEnoughReplicas, .. },
-        "too-few-after-append" "Replicas drop out of the ISR between a write and its answer."
+        "too-few-after-append" as "not-enough-replicas-after-append"
+            "The ISR shrinks below min.insync.replicas after a write is appended but before it is acknowledged."
             ReplicaFact::RequestRefused { code: ErrorCode::NotEnoughReplicasAfterAppend, .. },
-        "write-not-replicated-in-time" "A write with acks=all is not on all replicas in time."
+        "write-not-replicated-in-time" as "replication-timeout" "An acks=all write times out before every in-sync replica has it."
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::RequestTimedOut, .. },
-        "fetch-out-of-range" "Somebody fetches from an offset that the leader's log does not have."
+        "fetch-out-of-range" "A consumer or follower fetches an offset that is outside the leader's log."
             ReplicaFact::RequestRefused { api: ApiKey::Fetch, code: ErrorCode::OffsetOutOfRange, .. },
-        "sequence-gap" "A batch of an idempotent producer arrives before the one that it follows."
+        "sequence-gap" "A batch from an idempotent producer arrives before the batch that precedes it."
             ReplicaFact::RequestRefused { code: ErrorCode::OutOfOrderSequenceNumber, .. },
-        "producer-of-old-epoch" "A fenced producer writes."
+        "producer-of-old-epoch" as "fenced-producer-writes" "A fenced producer attempts to write."
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::InvalidProducerEpoch | ErrorCode::ProducerFenced, .. },
-        "marker-of-old-epoch" "A marker arrives when a newer instance of its producer has written."
+        "marker-of-old-epoch" as "marker-with-stale-epoch"
+            "A leader rejects a transaction marker that carries an outdated producer or coordinator epoch."
             ReplicaFact::RequestRefused {
                 api: ApiKey::WriteTxnMarkers, code: ErrorCode::InvalidProducerEpoch | ErrorCode::TransactionCoordinatorFenced, ..
             },
-        "write-outside-transaction" "Records of a transaction arrive at a partition that is not in it."
+        "write-outside-transaction" "Transactional records arrive at a partition that is not part of the transaction."
             ReplicaFact::RequestRefused { api: ApiKey::Produce, code: ErrorCode::InvalidTxnState, .. },
-        "end-not-known-yet" "A new leader does not know yet up to where its log is committed."
+        "end-not-known-yet" as "offset-not-available"
+            "A new leader rejects a request because it does not yet know how much of its log is committed."
             ReplicaFact::RequestRefused { code: ErrorCode::OffsetNotAvailable, .. },
-        "disk-refuses-request" "A request fails because of its broker's disk."
+        "disk-refuses-request" as "storage-error" "A request fails because of a disk error on the broker."
             ReplicaFact::RequestRefused { code: ErrorCode::KafkaStorageError, .. },
-        "replica-offline" "A replica is offline, and its broker is not."
+        "replica-offline" "A replica goes offline while its broker keeps running."
             ReplicaFact::ReplicaOffline { .. },
-        "committed-at-the-minimum" "A write is committed with no replica more than min.insync.replicas, and that is not all of them."
+        "committed-at-the-minimum" as "commit-at-min-isr"
+            "A write is committed while the ISR has shrunk to exactly min.insync.replicas members."
             ReplicaFact::ProduceCommitted { partition, isr, min_insync, .. }
                 if isr.len() == usize::try_from(*min_insync).unwrap_or(usize::MAX)
                     && before.decided(*partition).is_some_and(|decided| decided.replicas.len() > isr.len()),
     }
     controller: Controller {
-        "registered-beside-itself" "A broker restarts before its former life is forgotten."
+        "registered-beside-itself" as "duplicate-broker-registration"
+            "A restarted broker tries to register before its previous session has expired."
             ControllerFact::RegistrationRefused { code: ErrorCode::DuplicateBrokerRegistration, .. },
-        "alive-and-fenced" "A broker that runs is taken for dead."
+        "alive-and-fenced" as "live-broker-fenced" "The controller fences a broker that is still running."
             ControllerFact::BrokerFenced { broker, .. } if !before.is_down(ProcessId::Broker(*broker)),
-        "no-leader" "A partition has no leader: nobody in its ISR is alive."
+        "no-leader" "A partition has no leader because no ISR member is alive."
             ControllerFact::LeaderElected { leader: None, .. },
-        "elected-from-elr" "A leader is elected that is not in sync, and has every committed record (KIP-966)."
+        "elected-from-elr"
+            "The controller elects an eligible leader replica, which is out of sync but has every committed record (KIP-966)."
             ControllerFact::LeaderElected { partition, leader: Some(leader), .. } if before.was_eligible(*leader, *partition),
-        "unclean-election" "A leader is elected that may lack committed records."
+        "unclean-election" "The controller elects a leader that may be missing committed records."
             ControllerFact::LeaderElected { leader: Some(_), clean: false, .. },
-        "last-known-leader" "A partition remembers the last member of its empty ISR (KIP-966)."
+        "last-known-leader" "The controller records the last known members of an ISR that has become empty (KIP-966)."
             ControllerFact::PartitionChanged { now, .. } if !now.last_known_elr.is_empty(),
-        "election-while-moving" "A leader is elected while its partition is reassigned."
+        "election-while-moving" as "election-during-reassignment"
+            "The controller elects a leader while the partition is being reassigned."
             ControllerFact::LeaderElected { partition, .. } if before.is_moving(*partition),
-        "unclean-shutdown" "A broker returns after an unclean shutdown, and leaves every ISR."
+        "unclean-shutdown" "A broker registers after an unclean shutdown and is removed from every ISR."
             ControllerFact::UncleanShutdownFound { .. },
-        "leader-shuts-down" "A broker that leads begins a controlled shutdown."
+        "leader-shuts-down" "A broker that leads a partition begins a controlled shutdown."
             ControllerFact::BrokerShuttingDown { broker, .. } if before.leads_any(ProcessId::Broker(*broker)),
-        "moved" "A reassignment is completed."
+        "moved" as "reassignment-completed" "A partition reassignment completes."
             ControllerFact::ReassignmentCompleted { .. },
-        "move-cancelled" "A reassignment is cancelled half-way."
+        "move-cancelled" as "reassignment-canceled" "A partition reassignment is canceled before it completes."
             ControllerFact::ReassignmentCancelled { .. },
-        "controller-changes-with-broker-down" "A controller takes over while a broker is down."
+        "controller-changes-with-broker-down" as "controller-failover-with-broker-down"
+            "A controller becomes active while a broker is down."
             ControllerFact::ControllerActivated { .. } if before.brokers_down() > 0,
-        "controller-steps-down" "The active controller is not active any more."
+        "controller-steps-down" "The active controller stops being active."
             ControllerFact::ControllerDeactivated { .. },
-        "operator-too-early" "An operator's command is refused because another one is not done."
+        "operator-too-early" as "admin-request-during-pending-change"
+            "The controller rejects an admin request because an earlier change is still in progress."
             ControllerFact::AdminRefused { code: ErrorCode::ReassignmentInProgress | ErrorCode::RequestTimedOut },
-        "topic-deleted" "A topic is deleted while the cluster runs."
+        "topic-deleted" "A topic is deleted while the cluster is running."
             ControllerFact::TopicDeleted { .. },
     }
     raft: Raft {
-        "quorum-fails-over" "Another controller leads the quorum."
+        "quorum-fails-over" as "quorum-leader-failover" "A different controller becomes leader of the metadata quorum."
             RaftFact::QuorumLeaderElected { .. } if before.quorum_leader().is_some_and(|leader| leader != event.process),
-        "quorum-deposes-the-living" "A quorum leader is replaced while it runs."
+        "quorum-deposes-the-living" as "live-quorum-leader-replaced" "A quorum leader is replaced while it is still running."
             RaftFact::QuorumLeaderElected { .. }
                 if before.quorum_leader().is_some_and(|leader| leader != event.process && !before.is_down(leader)),
-        "vote-without-winner" "A candidate gets no majority, and asks again."
+        "vote-without-winner" as "candidate-retries-election" "A candidate fails to win a majority and starts another election."
             RaftFact::QuorumRoleChanged { role: QuorumRole::Prospective | QuorumRole::Candidate, .. }
                 if before.role(event.process) == Some(QuorumRole::Candidate),
-        "vote-refused" "A voter refuses its vote."
+        "vote-refused" as "vote-rejected" "A voter rejects a vote request."
             RaftFact::VoteRefused { pre_vote: false, .. },
-        "pre-vote-refused" "A voter that hears its leader refuses a pre-vote (KIP-996)."
+        "pre-vote-refused" as "pre-vote-rejected"
+            "A voter rejects a pre-vote request, for example because it still has a leader (KIP-996)."
             RaftFact::VoteRefused { pre_vote: true, .. },
-        "vote-remembered" "A voter that has restarted refuses a second vote in an epoch in which it has voted before."
+        "vote-remembered" as "second-vote-rejected-after-restart"
+            "A restarted voter rejects a vote request for an epoch in which it has already voted."
             RaftFact::VoteRefused { pre_vote: false, epoch, .. } if before.has_voted_in_former_life(event.process, *epoch),
-        "vote-of-former-leader" "A former leader of the quorum votes for its successor."
+        "vote-of-former-leader" as "former-quorum-leader-votes" "The previous quorum leader votes in a new election."
             RaftFact::VoteCast { .. } if before.quorum_leader() == Some(event.process),
-        "leader-without-quorum" "A quorum leader resigns: it does not hear a majority."
+        "leader-without-quorum" as "check-quorum-failed"
+            "A quorum leader resigns because it has lost contact with a majority of the voters."
             RaftFact::QuorumLeaderResigned { why: ResignReason::CheckQuorum, .. },
-        "leader-hears-brokers-only" "A quorum leader is cut off from controllers, and not from all brokers, until it resigns."
+        "leader-hears-brokers-only" as "quorum-leader-reaches-only-brokers"
+            "A quorum leader resigns while it is partitioned from other controllers but can still reach a broker."
             RaftFact::QuorumLeaderResigned { why: ResignReason::CheckQuorum, .. } if before.hears_brokers_only(event.process),
-        "quorum-leader-shuts-down" "A quorum leader hands over in its shutdown."
+        "quorum-leader-shuts-down" "A quorum leader resigns during a controlled shutdown."
             RaftFact::QuorumLeaderResigned { why: ResignReason::Shutdown, .. },
-        "quorum-leader-removed" "A quorum leader is removed from the voters."
+        "quorum-leader-removed" "A quorum leader is removed from the voter set."
             RaftFact::QuorumLeaderResigned { why: ResignReason::Removed, .. },
-        "voters-changed" "The quorum has another voter set."
+        "voters-changed" "The voter set of the metadata quorum changes."
             RaftFact::VotersChanged { voters } if voters.offset > Offset::ZERO && voters.epoch > LeaderEpoch(1),
-        "snapshot-installed" "A server that was away for long gets a snapshot in place of the log."
+        "snapshot-installed" "A server that has fallen far behind replaces its metadata log with a snapshot."
             RaftFact::SnapshotInstalled { .. },
-        "snapshot-for-controller" "A controller that was away for long gets a snapshot in place of the log."
+        "snapshot-for-controller" as "snapshot-installed-on-controller"
+            "A controller that has fallen far behind replaces its metadata log with a snapshot."
             RaftFact::SnapshotInstalled { .. } if matches!(event.process, ProcessId::Controller(_)),
     }
     fault: Fault {
-        "last-copy-spared" "A random fault spares a disk that has the last copy in sync."
+        "last-copy-spared" as "last-in-sync-replica-protected"
+            "A random fault leaves a disk intact because the disk holds the last in-sync replica."
             FaultFact::FaultSpared { .. },
-        "leader-cut-off" "A link of a leader to another broker is cut."
+        "leader-cut-off" as "leader-link-failure" "The network link from a partition leader to another broker fails."
             FaultFact::LinkCut { from, to, .. } if before.leads_any(*from) && matches!(to, ProcessId::Broker(_)),
     }
     client: Client {
-        "acknowledged-by-deposed-leader" "A leader that has a successor acknowledges a record."
+        "acknowledged-by-deposed-leader" as "acknowledged-by-stale-leader"
+            "A producer receives an acknowledgment from a leader that has already been replaced."
             ClientFact::SendAcknowledged { partition, by: Some(by), .. } if before.is_deposed(ProcessId::Broker(*by), *partition),
-        "fate-unknown" "A producer gives up a record, and does not know whether it is stored."
+        "fate-unknown" as "send-outcome-unknown"
+            "A producer stops retrying a record without knowing whether the record was written."
             ClientFact::SendUnknown { .. },
-        "send-fails" "A record is refused for good."
+        "send-fails" "A send fails with an error that the producer does not retry."
             ClientFact::SendFailed { .. },
-        "send-finds-no-room" "A producer does not learn of a topic's partitions in time."
+        "send-finds-no-room" as "send-blocked-on-metadata" "A send fails because the topic's metadata is not available in time."
             ClientFact::SendRefused { .. },
-        "retry-after-silence" "A producer repeats a batch whose answer never came."
+        "retry-after-silence" as "retry-after-missing-response" "A producer retries a batch because it never received a response."
             ClientFact::SendRetried { code: ErrorCode::NetworkException | ErrorCode::RequestTimedOut, .. },
-        "retry-after-sequence-gap" "A producer repeats a batch that came before its predecessor."
+        "retry-after-sequence-gap" "A producer retries a batch that arrived out of order."
             ClientFact::SendRetried { code: ErrorCode::OutOfOrderSequenceNumber, .. },
-        "new-epoch-after-gap" "An idempotent producer begins a new epoch, since the fate of a batch is unknown."
+        "new-epoch-after-gap" as "producer-epoch-bump"
+            "An idempotent producer bumps its epoch because the outcome of a batch is unknown."
             ClientFact::ProducerIdSet { epoch, .. } if epoch.0 > 0,
-        "poll-over-two-epochs" "One poll has records of two leaders."
+        "poll-over-two-epochs" as "poll-spans-leader-epochs" "A single poll returns records from more than one leader epoch."
             ClientFact::PollReturned { poll }
                 if poll.records.first().map(|record| record.leader_epoch) != poll.records.last().map(|record| record.leader_epoch),
-        "reader-sees-truncation" "A consumer finds that records that it has read are gone (KIP-320)."
+        "reader-sees-truncation" as "consumer-detects-truncation"
+            "A consumer detects that records it has already read were truncated (KIP-320)."
             ClientFact::TruncationDetected { .. },
-        "reader-reset" "A consumer's position is outside of the log, and it goes where auto.offset.reset says."
+        "reader-reset" as "consumer-offset-reset"
+            "A consumer's position is out of range, so the consumer applies auto.offset.reset."
             ClientFact::PositionSet { why: PositionReason::Reset, .. },
-        "reader-without-commit" "A consumer gets a partition for which its group has committed nothing."
+        "reader-without-commit" as "no-committed-offset"
+            "A consumer is assigned a partition for which its group has no committed offset."
             ClientFact::PositionSet { why: PositionReason::NoCommit, .. },
-        "membership-lost" "A consumer learns that it is not a member any more."
+        "membership-lost" "A consumer learns that it is no longer a member of its group."
             ClientFact::MembershipLost { .. },
-        "partitions-lost" "A consumer loses its partitions, and others may have them already."
+        "partitions-lost" "A consumer loses its partitions, which other members may already own."
             ClientFact::PartitionsLost { partitions, .. } if !partitions.is_empty(),
-        "partition-claimed-twice" "A consumer gets a partition that another one, which has missed a rebalance, still claims."
+        "partition-claimed-twice" "A consumer is assigned a partition that is still claimed by a consumer that missed a rebalance."
             ClientFact::PartitionsAssigned { group, partitions, .. } if before.has_other_owner(event.process, group, partitions),
-        "poll-overdue" "A consumer's application does not poll in time."
+        "poll-overdue" as "max-poll-interval-exceeded" "A consumer does not poll within max.poll.interval.ms."
             ClientFact::PollOverdue { .. },
-        "commit-fails" "A consumer's commit is refused."
+        "commit-fails" as "offset-commit-fails" "A consumer's offset commit fails."
             ClientFact::CommitAnswered { code: Some(_), .. },
-        "result-given-up" "An application skips a record, since its result was not stored."
+        "result-given-up" as "input-record-skipped"
+            "An application skips an input record because the corresponding output was not acknowledged."
             ClientFact::RecordGivenUp { .. },
-        "commit-call-fails" "A call to commit a transaction fails."
+        "commit-call-fails" as "transaction-commit-fails" "A call to commitTransaction fails."
             ClientFact::TransactionReturned { call: TransactionCall::Commit, code: Some(_), .. },
-        "init-fences-another" "A producer learns that a newer one has its transactional.id."
+        "init-fences-another" as "producer-fenced" "A producer learns that a newer instance is using its transactional.id."
             ClientFact::TransactionReturned { code: Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch), .. },
-        "call-not-allowed" "A producer refuses a call that its state does not allow."
+        "call-not-allowed" as "illegal-producer-state" "A producer rejects a call that is not allowed in its current state."
             ClientFact::TransactionCallRefused { .. },
-        "record-follows-new-topic" "A record that waits for a deleted topic goes to its successor."
+        "record-follows-new-topic" as "queued-record-sent-to-recreated-topic"
+            "A record that was queued for a deleted topic is sent to the recreated topic."
             ClientFact::SendMoved { .. },
     }
     world: World {
-        "leader-crashes" "A broker that leads crashes."
+        "leader-crashes" "A broker that leads a partition crashes."
             WorldFact::ProcessCrashed { .. } if before.leads_any(event.process),
-        "crash-in-start" "A process crashes while it starts."
+        "crash-in-start" as "crash-during-startup" "A process crashes while it is restarting."
             WorldFact::ProcessCrashed { incarnation, .. }
                 if *incarnation > Incarnation(1) && before.is_starting(event.process, event.at),
-        "crash-in-shutdown" "A process crashes during its controlled shutdown."
+        "crash-in-shutdown" as "crash-during-shutdown" "A process crashes during a controlled shutdown."
             WorldFact::ProcessCrashed { .. } if before.is_leaving(event.process),
-        "crash-in-pause" "A process crashes while it is paused."
+        "crash-in-pause" as "crash-while-paused" "A process crashes while it is paused."
             WorldFact::ProcessCrashed { .. } if before.is_paused(event.process),
-        "leader-loses-power" "The power of a broker that leads fails."
+        "leader-loses-power" "A broker that leads a partition loses power."
             WorldFact::ProcessCrashed { kind: CrashKind::Power, .. } if before.leads_any(event.process),
-        "two-brokers-down" "Two brokers are down at once."
+        "two-brokers-down" "Two brokers are down at the same time."
             WorldFact::ProcessCrashed { .. } if matches!(event.process, ProcessId::Broker(_)) && before.brokers_down() > 0,
-        "all-brokers-down" "The last broker that runs crashes."
+        "all-brokers-down" "The last running broker crashes."
             WorldFact::ProcessCrashed { .. }
                 if matches!(event.process, ProcessId::Broker(_)) && before.has_all_brokers_down_but(event.process),
-        "halts-by-itself" "A process ends itself because of an error."
+        "halts-by-itself" as "process-halts" "A process terminates itself because of an error."
             WorldFact::ProcessHalted { .. },
-        "wakes-deposed" "A broker led when it was paused, and others lead when it wakes."
+        "wakes-deposed" as "paused-broker-resumes-as-non-leader" "A paused broker resumes and is not the leader of any partition."
             WorldFact::ProcessResumed {} if matches!(event.process, ProcessId::Broker(_)) && !before.leads_any(event.process),
-        "clock-goes-back" "A wall clock jumps back."
+        "clock-goes-back" as "clock-jumps-backward" "A wall clock jumps backward."
             WorldFact::ClockJumped { by_us } if *by_us < 0,
         "unsynced-bytes-lost" "A disk loses bytes that were never synced."
             WorldFact::DiskLost { .. },
-        "disk-replaced" "A server gets an empty disk."
+        "disk-replaced" "A server's disk is replaced with an empty disk."
             WorldFact::DiskReplaced { .. },
-        "disk-corrupts" "A byte changes on a disk."
+        "disk-corrupts" as "disk-corruption" "A byte is corrupted on a disk."
             WorldFact::DiskCorrupted { .. },
     }
     groups: Group {
-        "groups-move" "A coordinator takes over groups from another one."
+        "groups-move" as "group-coordinator-failover" "A group coordinator takes over existing groups."
             GroupFact::CoordinatorLoaded { groups, .. } if *groups > 0,
-        "groups-move-in-rebalance" "A coordinator takes over while a group rebalances."
+        "groups-move-in-rebalance" as "coordinator-failover-during-rebalance"
+            "A group coordinator takes over while a group is rebalancing."
             GroupFact::CoordinatorLoading { .. } if before.has_rebalance(),
-        "two-coordinators" "A coordinator begins before the former one has stopped."
+        "two-coordinators" as "overlapping-group-coordinators"
+            "A group coordinator starts before the previous coordinator has stopped."
             GroupFact::CoordinatorLoading { partition, .. } if before.has_other_coordinator(event.process, *partition),
-        "rebalance-begins-again" "A rebalance begins while the last one is not complete."
+        "rebalance-begins-again" as "rebalance-restarts" "A new rebalance begins before the previous rebalance has completed."
             GroupFact::GroupStateChanged { group, state: GroupState::PreparingRebalance, .. }
                 if before.state(group) == Some(GroupState::CompletingRebalance),
-        "group-empty" "The last member of a group is gone."
+        "group-empty" "A consumer group loses its last member."
             GroupFact::GroupStateChanged { state: GroupState::Empty, .. },
-        "member-silent" "A member is removed: it is not heard any more."
+        "member-silent" as "member-session-timeout" "The coordinator removes a member because its session timed out."
             GroupFact::MemberLeft { why: LeaveReason::SessionExpired, .. },
-        "member-too-late" "A member is removed: it has not joined a rebalance in time."
+        "member-too-late" as "member-rebalance-timeout"
+            "The coordinator removes a member that did not rejoin within the rebalance timeout."
             GroupFact::MemberLeft { why: LeaveReason::RebalanceTimedOut, .. },
-        "static-member-returns" "A static member returns, and takes the place of its former life."
+        "static-member-returns" as "static-member-rejoins" "A static member rejoins its group and replaces its previous instance."
             GroupFact::MemberLeft { why: LeaveReason::Replaced, .. },
-        "idle-member" "A group has more members than partitions."
+        "idle-member" "An assignment leaves a group member without any partitions."
             GroupFact::AssignmentDecided { assignment, .. }
                 if assignment.members.iter().any(|(_, partitions)| partitions.is_empty()) && assignment.members.len() > 1,
-        "commit-of-old-generation" "A member of a former generation commits."
+        "commit-of-old-generation" as "commit-from-stale-generation"
+            "A member tries to commit offsets with an outdated generation or member epoch."
             GroupFact::CommitRefused { code: ErrorCode::IllegalGeneration | ErrorCode::StaleMemberEpoch, .. },
-        "commit-of-removed-member" "A member that was removed commits."
+        "commit-of-removed-member" as "commit-from-removed-member"
+            "A member that was removed from its group tries to commit offsets."
             GroupFact::CommitRefused { code: ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch, .. },
-        "commit-in-rebalance" "A member commits while its group rebalances."
+        "commit-in-rebalance" as "commit-during-rebalance" "A member tries to commit offsets while its group is rebalancing."
             GroupFact::CommitRefused { code: ErrorCode::RebalanceInProgress, .. },
-        "commit-goes-back" "A group's committed offset goes back."
+        "commit-goes-back" as "committed-offset-moves-backward" "A group's committed offset moves backward."
             GroupFact::OffsetCommitted { group, partition, offset, .. } if *offset < before.committed(group, *partition),
-        "offset-expires" "A group's committed offset is deleted because of its age."
+        "offset-expires" "A group's committed offset expires."
             GroupFact::OffsetExpired { .. },
-        "group-deleted" "A group without members and offsets is deleted."
+        "group-deleted" "A group that has no members and no offsets is deleted."
             GroupFact::GroupDeleted { .. },
-        "member-of-old-generation" "A member syncs or sends a heartbeat in a generation that is over."
+        "member-of-old-generation" as "request-from-stale-generation"
+            "A member sends a SyncGroup or Heartbeat request with an outdated generation."
             GroupFact::MemberFenced { code: ErrorCode::IllegalGeneration, .. },
-        "member-fenced" "A coordinator refuses somebody who is not the member that it claims to be."
+        "member-fenced" "A coordinator fences a member whose identity or epoch is no longer valid."
             GroupFact::MemberFenced { .. },
     }
     transactions: Transaction {
-        "transactions-move" "A coordinator takes over transactions from another one."
+        "transactions-move" as "transaction-coordinator-failover" "A transaction coordinator takes over existing transactions."
             TransactionFact::TransactionLoaded { .. },
-        "transactions-move-open" "A coordinator takes over a transaction that is open."
+        "transactions-move-open" as "failover-with-open-transaction" "A transaction coordinator takes over an open transaction."
             TransactionFact::TransactionLoaded { now, .. } if now.state == TransactionState::Ongoing,
-        "transactions-move-decided" "A coordinator takes over a transaction that is decided and not written."
+        "transactions-move-decided" as "failover-with-prepared-transaction"
+            "A transaction coordinator takes over a transaction whose outcome is decided but whose markers are incomplete."
             TransactionFact::TransactionLoaded { now, .. }
                 if matches!(now.state, TransactionState::PrepareCommit | TransactionState::PrepareAbort),
-        "transaction-times-out" "A transaction is aborted because it took too long."
+        "transaction-times-out" "A transaction is aborted because it exceeded its timeout."
             TransactionFact::TransactionTimedOut { .. },
-        "transaction-over-partitions" "A transaction over several partitions is decided."
+        "transaction-over-partitions" as "multi-partition-transaction"
+            "A coordinator starts committing a transaction that spans several partitions."
             TransactionFact::TransactionChanged { now, .. }
                 if now.partitions.len() > 1 && now.state == TransactionState::PrepareCommit,
-        "next-transaction-too-early" "A producer's next transaction begins while the last one is being written."
+        "next-transaction-too-early" as "concurrent-transactions-error"
+            "A producer starts its next transaction while the previous transaction is still completing."
             TransactionFact::TransactionRefused { code: ErrorCode::ConcurrentTransactions, .. },
-        "fenced-at-coordinator" "A transaction's coordinator refuses a fenced producer."
+        "fenced-at-coordinator" "A transaction coordinator rejects a request from a fenced producer."
             TransactionFact::TransactionRefused { code: ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch, .. },
-        "end-of-ended-transaction" "A producer ends a transaction that is not open."
+        "end-of-ended-transaction" as "invalid-transaction-state" "A producer tries to end a transaction that is not open."
             TransactionFact::TransactionRefused { code: ErrorCode::InvalidTxnState, .. },
-        "transactional-id-expires" "A transactional.id is forgotten after a long silence."
+        "transactional-id-expires" "A transactional.id expires because it has been unused for too long."
             TransactionFact::TransactionalIdExpired { .. },
     }
 }
