@@ -75,7 +75,9 @@ impl Findings {
     pub fn details(&self, word: &str) -> Vec<String> {
         let counted = |counts: &BTreeMap<String, u64>| counts.iter().map(|(place, count)| format!("{place}: {count}")).collect();
         match word {
-            "lost" => self.lost.iter().map(|(partition, lost)| format!("{partition}: {}, because {}", lost.records, lost.why)).collect(),
+            "lost" => {
+                self.lost.iter().map(|(partition, lost)| format!("{partition}: {}, because {}", lost.records, lost.why)).collect()
+            }
             "doubled" => counted(&self.doubled),
             "disorder" => counted(&self.disorder),
             "scattered" => counted(&self.scattered),

@@ -110,7 +110,8 @@ impl Reading {
 
     /// Returns the groups that can be checked only in part, each with the reason.
     pub(super) fn unjudged(&self) -> BTreeMap<String, &'static str> {
-        let live = self.live.iter().map(|group| (group, "records before its first commit, because it started at the end of the log"));
+        let live =
+            self.live.iter().map(|group| (group, "records before its first commit, because it started at the end of the log"));
         let alone = self.committed.keys().filter(|(group, _)| !self.assigned.contains_key(group));
         let alone = alone.map(|(group, _)| (group, "unread records, because it assigned its partitions manually (assign)"));
         live.chain(alone).map(|(group, why)| (group.to_string(), why)).collect()
