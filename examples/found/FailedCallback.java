@@ -12,12 +12,12 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * A static member with the cooperative-sticky assignor fails in onPartitionsRevoked, and its application starts it again. From
- * then on nobody reads the partition that it was giving up.
+ * A static member that uses the cooperative-sticky assignor throws an exception in onPartitionsRevoked, and the application
+ * restarts the member. The partition that was being revoked is left without an owner.
  *
  *   java -cp 'KAFKA/libs/*' FailedCallback.java BROKERS [SECONDS] [SETTING=VALUE …]
  *
- * SECONDS: for how long the group is watched after that; 60 unless given. Settings are those of the consumers.
+ * SECONDS is how long the program observes the group after the restart (default: 60). The settings apply to the consumers.
  */
 class FailedCallback {
     static final long START = System.nanoTime();
@@ -31,7 +31,7 @@ class FailedCallback {
                 try {
                     member(args, topic, "first", true);
                 } catch (KafkaException e) {
-                    say("first fails, and is started again");
+                    say("the first member fails and restarts");
                     member(args, topic, "first", false);
                 }
             });
@@ -62,11 +62,11 @@ class FailedCallback {
         try (var consumer = new KafkaConsumer<String, String>(settings)) {
             consumer.subscribe(List.of(topic), new ConsumerRebalanceListener() {
                 public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-                    say(name + " gets " + numbers(partitions));
+                    say(name + " is assigned " + numbers(partitions));
                 }
                 public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-                    say(name + " gives up " + numbers(partitions));
-                    if (fails) throw new IllegalStateException("a fault of the application");
+                    say(name + " revokes " + numbers(partitions));
+                    if (fails) throw new IllegalStateException("simulated application error");
                 }
             });
             while (!stop) consumer.poll(Duration.ofMillis(200));

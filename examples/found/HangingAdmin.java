@@ -8,18 +8,19 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * An administrator's client asks a group's coordinator, which stands still. Another broker takes over after 9 s, but the client
- * does not ask again after request.timeout.ms (30 s): it fails after default.api.timeout.ms (60 s). Meanwhile a new client, which
- * begins with the other brokers, gets the answer at once.
+ * An idle Admin client that is already connected sends a request to a group coordinator that hangs. Another broker takes over
+ * after 9 s, but the client does not retry after request.timeout.ms (30 s). The call fails after default.api.timeout.ms (60 s).
+ * Meanwhile, a new client that bootstraps from the other brokers receives a response immediately.
  *
  *   java -cp 'KAFKA/libs/*' HangingAdmin.java BROKERS FAULTS
  *
- * The cluster needs three brokers. FAULTS is a command of yours, which the program calls with these words:
+ * The cluster needs three brokers. FAULTS is a command that injects faults, such as 'sh faults.sh'. The program calls the command
+ * with these arguments:
  *
- *   FAULTS freeze N    broker N stands still (SIGSTOP)
- *   FAULTS thaw N      broker N goes on (SIGCONT)
+ *   FAULTS freeze N    pause broker N (SIGSTOP)
+ *   FAULTS thaw N      resume broker N (SIGCONT)
  *
- * It takes a minute and a half.
+ * A run takes about 90 s.
  */
 class HangingAdmin {
     static final long START = System.nanoTime();
@@ -36,7 +37,7 @@ class HangingAdmin {
                 .map(node -> node.host() + ":" + node.port()).collect(Collectors.joining(","));
             faults(args[1], "freeze " + coordinator);
             try {
-                say("asks for the group's offsets");
+                say("the client requests the group's offsets");
                 var first = new Thread(() -> ask(admin, name, "the client"));
                 first.start();
                 Thread.sleep(25_000);
@@ -60,13 +61,13 @@ class HangingAdmin {
         } catch (InterruptedException | ExecutionException e) {
             answer = e.getCause().toString();
         }
-        say(String.format("%s hears after %.1f s: %s", who, (System.nanoTime() - asked) / 1e9, answer));
+        say(String.format("%s finishes after %.1f s: %s", who, (System.nanoTime() - asked) / 1e9, answer));
     }
 
     static void faults(String command, String fault) throws Exception {
         say(fault);
         int status = new ProcessBuilder("sh", "-c", command + " " + fault).inheritIO().start().waitFor();
-        if (status != 0) throw new IllegalStateException(fault + " has status " + status);
+        if (status != 0) throw new IllegalStateException(fault + " failed with exit status " + status);
     }
 
     static void say(String what) {

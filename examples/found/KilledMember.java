@@ -12,12 +12,12 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * A static member is killed (kill -9) and started again at once, as a supervisor does it. In the classic protocol it goes on. With
- * group.protocol=consumer it ends with an exception, each time again, until the session of the killed process is over (45 s).
+ * A static member is killed (kill -9) and restarted immediately, as a supervisor would do. With the classic protocol, the member
+ * resumes. With group.protocol=consumer, every restart fails with an exception until the killed process's session expires (45 s).
  *
  *   java -cp 'KAFKA/libs/*' KilledMember.java BROKERS
  *
- * It takes a minute and a half.
+ * A run takes about 90 s.
  */
 class KilledMember {
     static final long START = System.nanoTime();
@@ -34,7 +34,7 @@ class KilledMember {
                 var first = start(args[0], topic, protocol);
                 say(protocol + ": " + firstLine(first));
                 first.destroyForcibly().waitFor();
-                say(protocol + ": the member is killed, and started again");
+                say(protocol + ": the member is killed and restarted");
                 for (int i = 0; i < 30; i++) {
                     var next = start(args[0], topic, protocol);
                     String line = firstLine(next);

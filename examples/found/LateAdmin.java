@@ -11,18 +11,20 @@ import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.config.ConfigResource;
 
 /**
- * Two administrators cannot reach the cluster. One deletes a topic, the other sets a topic's retention.ms to a minute. Their commands
- * hang, and are interrupted after 25 s. When the network is back, the topic is deleted, made again and filled, and retention.ms is
- * set to a week. Then TCP delivers the interrupted requests: the new topic is deleted, and retention.ms is a minute.
+ * Two Admin clients cannot reach the cluster. One deletes a topic, and the other sets a topic's retention.ms to one minute. Both
+ * calls hang and are interrupted after 25 s. After the network recovers, the program deletes, recreates and fills the topic, and
+ * sets retention.ms to one week. TCP then delivers the interrupted requests, which delete the new topic and set retention.ms to
+ * one minute.
  *
  *   java -cp 'KAFKA/libs/*' LateAdmin.java BROKERS FAULTS
  *
- * The cluster needs brokers 1, 2 and 3. FAULTS is a command of yours, which the program calls with these words:
+ * The cluster needs brokers 1, 2 and 3. FAULTS is a command that injects faults, such as 'sh faults.sh'. The program calls the
+ * command with these arguments:
  *
- *   FAULTS cut-client N    no packet passes between this machine and broker N, and none is answered with a reset
- *   FAULTS heal            all packets pass again
+ *   FAULTS cut-client N    drop all packets between this machine and broker N, without sending a TCP reset
+ *   FAULTS heal            restore the network
  *
- * It takes two and a half minutes.
+ * A run takes about 150 s.
  */
 class LateAdmin {
     static final long START = System.nanoTime();
@@ -53,10 +55,10 @@ class LateAdmin {
             admin.createTopics(List.of(new NewTopic(ORDERS, 1, (short) 3))).all().get();
             write(args[0], 1000);
             setRetention(admin, 604_800_000).get();
-            say("the topic is made again with 1000 records, and retention.ms is a week");
+            say("the topic is recreated with 1000 records, and retention.ms is one week");
             String last = "";
             for (int i = 0; i < 80; i++) {
-                String now = "topic " + (admin.listTopics().names().get().contains(ORDERS) ? "there" : "GONE")
+                String now = "topic " + (admin.listTopics().names().get().contains(ORDERS) ? "exists" : "DELETED")
                     + ", retention.ms " + admin.describeConfigs(List.of(AUDIT_CONFIG)).all().get().get(AUDIT_CONFIG).get("retention.ms").value();
                 if (!now.equals(last)) say(now);
                 last = now;
@@ -87,7 +89,7 @@ class LateAdmin {
     static void faults(String command, String fault) throws Exception {
         say(fault);
         int status = new ProcessBuilder("sh", "-c", command + " " + fault).inheritIO().start().waitFor();
-        if (status != 0) throw new IllegalStateException(fault + " has status " + status);
+        if (status != 0) throw new IllegalStateException(fault + " failed with exit status " + status);
     }
 
     static void say(String what) {

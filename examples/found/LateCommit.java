@@ -11,17 +11,19 @@ import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * A consumer cannot reach its coordinator for 35 s. It gives a commit up, and commits further on a new connection. Then TCP
- * delivers the old commit, and the group's offset goes back. The consumer is closed and started again, and reads records again.
+ * A consumer cannot reach its coordinator for 35 s. One commit times out, and the consumer commits later offsets on a new
+ * connection. TCP then delivers the old commit, which moves the committed offset backward. After a restart, the consumer
+ * reprocesses records.
  *
  *   java -cp 'KAFKA/libs/*' LateCommit.java BROKERS FAULTS [PROTOCOL]
  *
- * PROTOCOL is the consumers' group.protocol, classic unless given. The cluster needs brokers 1, 2 and 3. FAULTS is a command of yours, which the program calls with these words:
+ * PROTOCOL is the consumer's group.protocol (default: classic). The cluster needs brokers 1, 2 and 3. FAULTS is a command that
+ * injects faults, such as 'sh faults.sh'. The program calls the command with these arguments:
  *
- *   FAULTS cut-client N    no packet passes between this machine and broker N, and none is answered with a reset
- *   FAULTS heal            all packets pass again
+ *   FAULTS cut-client N    drop all packets between this machine and broker N, without sending a TCP reset
+ *   FAULTS heal            restore the network
  *
- * It takes a minute and a half.
+ * A run takes about 90 s.
  */
 class LateCommit {
     static final long START = System.nanoTime();
@@ -43,7 +45,7 @@ class LateCommit {
                 coordinator = admin.describeConsumerGroups(List.of(topic)).all().get().get(topic).coordinator().id();
             }
             int other = coordinator % 3 + 1;
-            say("the coordinator is broker " + coordinator + ", the topic's leader broker " + other);
+            say("the coordinator is broker " + coordinator + ", and the partition leader is broker " + other);
             admin.createTopics(List.of(new NewTopic(topic, Map.of(0, List.of(other))))).all().get();
             try (var producer = new KafkaProducer<String, String>(Map.of("bootstrap.servers", args[0],
                 "key.serializer", "org.apache.kafka.common.serialization.StringSerializer",
@@ -63,13 +65,13 @@ class LateCommit {
                     readAndCommit(consumer);
                     if (healer.isAlive()) continue; // the coordinator cannot be asked
                     long now = admin.listConsumerGroupOffsets(topic).partitionsToOffsetAndMetadata().get().get(partition).offset();
-                    if (now < last) say("the group's offset goes back from " + last + " to " + now);
+                    if (now < last) say("the committed offset moves back from " + last + " to " + now);
                     last = now;
                 }
             } finally {
                 faults(args[1], "heal");
             }
-            say("the consumer is closed and started again");
+            say("the consumer restarts");
             try (var consumer = new KafkaConsumer<String, String>(settings)) {
                 consumer.subscribe(List.of(topic));
                 for (int i = 0; i < 40; i++) for (var record : consumer.poll(Duration.ofMillis(200))) say("reads " + record.value() + " again");
@@ -83,7 +85,7 @@ class LateCommit {
             Thread.sleep(35_000);
             faults(command, "heal");
         } catch (Exception e) {
-            say("not healed: " + e);
+            say("could not restore the network: " + e);
         }
     }
 
@@ -105,7 +107,7 @@ class LateCommit {
     static void faults(String command, String fault) throws Exception {
         say(fault);
         int status = new ProcessBuilder("sh", "-c", command + " " + fault).inheritIO().start().waitFor();
-        if (status != 0) throw new IllegalStateException(fault + " has status " + status);
+        if (status != 0) throw new IllegalStateException(fault + " failed with exit status " + status);
     }
 
     static void say(String what) {

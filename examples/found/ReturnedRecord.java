@@ -17,18 +17,19 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.TopicPartitionInfo;
 
 /**
-  * Bob's record is not acknowledged, since its leader is cut off from the other brokers. The next leader goes on, and its cleaner
- * removes the first records that it wrote. A new replica copies what is left, and leads. The old leader comes back and keeps Bob's
- * record, which no other replica has: from now on replicas in sync have different contents.
+ * Bob's record is never acknowledged, because its leader is partitioned from the other brokers. The new leader accepts more
+ * records, and its log cleaner removes the first of them. A new replica copies the compacted log and becomes the leader. The old
+ * leader then returns and keeps Bob's record, which no other replica has, so the in-sync replicas have different contents.
  *
  *   java -cp 'KAFKA/libs/*' ReturnedRecord.java BROKERS FAULTS
  *
- * The cluster needs brokers 1, 2 and 3. FAULTS is a command of yours, which the program calls with these words:
+ * The cluster needs brokers 1, 2 and 3. FAULTS is a command that injects faults, such as 'sh faults.sh'. The program calls the
+ * command with these arguments:
  *
- *   FAULTS cut-brokers 1    no packet passes between broker 1 and the other brokers; this machine reaches all of them
- *   FAULTS heal             all packets pass again
+ *   FAULTS cut-brokers 1    drop all packets between broker 1 and the other brokers; this machine still reaches every broker
+ *   FAULTS heal             restore the network
  *
- * It takes two minutes.
+ * A run takes two minutes.
  */
 class ReturnedRecord {
     static final long START = System.nanoTime();
@@ -58,7 +59,7 @@ class ReturnedRecord {
                 lead(admin, 3, 2, 1);
                 say("broker 3 has " + read(others));
                 faults(args[1], "heal");
-                waitFor(admin, "all are in sync", partition -> partition.isr().size() == 3);
+                waitFor(admin, "all replicas are in sync", partition -> partition.isr().size() == 3);
                 lead(admin, 1, 2, 3);
                 say("broker 1 has " + read(args[0]));
                 admin.deleteTopics(List.of(TOPIC)).all().get();
@@ -127,7 +128,7 @@ class ReturnedRecord {
     static void faults(String command, String fault) throws Exception {
         say(fault);
         int status = new ProcessBuilder("sh", "-c", command + " " + fault).inheritIO().start().waitFor();
-        if (status != 0) throw new IllegalStateException(fault + " has status " + status);
+        if (status != 0) throw new IllegalStateException(fault + " failed with exit status " + status);
     }
 
     static void say(String what) {

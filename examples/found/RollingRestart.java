@@ -11,12 +11,12 @@ import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * Static members with the cooperative-sticky assignor. One is closed and started again while a rebalance waits for another one,
- * which works on its records for 15 s. Afterwards a partition has no owner, and the group is Stable.
+ * A group has static members and uses the cooperative-sticky assignor. One member restarts while a rebalance waits for another
+ * member, which spends 15 s processing its records. Afterward, the group is Stable but one partition has no owner.
  *
  *   java -cp 'KAFKA/libs/*' RollingRestart.java BROKERS [GROUPS]
  *
- * Not every group shows it, so six of them do the same at once, each with a topic of its own. Takes two minutes.
+ * The bug does not affect every group, so the program runs six groups at once, each with its own topic. A run takes two minutes.
  */
 class RollingRestart {
     static final long START = System.nanoTime();
@@ -79,10 +79,10 @@ class RollingRestart {
                     "value.deserializer", "org.apache.kafka.common.serialization.StringDeserializer"))) {
                     consumer.subscribe(List.of(topic), new ConsumerRebalanceListener() {
                         public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-                            say(group + ": " + name + " gets " + numbers(partitions));
+                            say(group + ": " + name + " is assigned " + numbers(partitions));
                         }
                         public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-                            say(group + ": " + name + " gives up " + numbers(partitions));
+                            say(group + ": " + name + " revokes " + numbers(partitions));
                         }
                     });
                     while (!stop) {

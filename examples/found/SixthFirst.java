@@ -10,13 +10,13 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * Five batches of an idempotent producer are at a leader that stands still. The next leader takes the sixth batch, and refuses
- * the five from then on: those sends fail after two minutes.
+ * An idempotent producer has five batches in flight to a leader that hangs. The new leader accepts the sixth batch and then
+ * rejects the first five, whose sends fail after two minutes.
  *
  *   java -cp 'KAFKA/libs/*' SixthFirst.java BROKERS 'kill -STOP PID' 'kill -CONT PID'
  *
- * PID is the process of broker 1. Other commands that freeze this broker and let it run again will do, too. The cluster needs
- * brokers 1, 2 and 3. The program takes three minutes.
+ * PID is the process ID of broker 1. Any other pair of commands that pauses and resumes broker 1 also works. The cluster needs
+ * brokers 1, 2 and 3. A run takes three minutes.
  */
 class SixthFirst {
     static final long START = System.nanoTime();
@@ -35,7 +35,7 @@ class SixthFirst {
             "value.serializer", "org.apache.kafka.common.serialization.StringSerializer"))) {
             producer.send(new ProducerRecord<>(topic, 1, null, "opens the connection to broker 1")).get();
             producer.send(new ProducerRecord<>(topic, 2, null, "opens the connection to broker 2")).get();
-            say("broker 1 is frozen");
+            say("broker 1 is paused");
             shell(args[1]);
             try {
                 var left = new CountDownLatch(7);
@@ -83,7 +83,7 @@ class SixthFirst {
 
     static void shell(String command) throws Exception {
         int status = new ProcessBuilder("sh", "-c", command).inheritIO().start().waitFor();
-        if (status != 0) throw new IllegalStateException(command + " has status " + status);
+        if (status != 0) throw new IllegalStateException(command + " failed with exit status " + status);
     }
 
     static void say(String what) {

@@ -10,12 +10,12 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * A topic with 100 records is deleted, made again and filled with new ones, while a consumer with default settings is
- * subscribed. The consumer never reads the first 100 new records.
+ * A topic with 100 records is deleted, recreated and filled with new records while a consumer with default settings is subscribed.
+ * The consumer never reads the first 100 new records.
  *
  *   java -cp 'KAFKA/libs/*' SkippedRecords.java BROKERS [SECONDS]
  *
- * SECONDS: for how long there is no such topic; 20 unless given. The program takes 30 s more than that.
+ * SECONDS is the time between deleting and recreating the topic (default: 20). A run takes that time plus 30 s.
  */
 class SkippedRecords {
     static final long START = System.nanoTime();
@@ -34,7 +34,7 @@ class SkippedRecords {
             say("the topic is deleted");
             Thread.sleep(args.length > 1 ? Long.parseLong(args[1]) * 1000 : 20_000);
             admin.createTopics(List.of(new NewTopic(topic, 1, (short) 1))).all().get();
-            say("the topic is made again");
+            say("the topic is recreated");
             write(args[0], topic, "new", 5000);
             Thread.sleep(15_000);
             say("committed: " + admin.listConsumerGroupOffsets(topic).partitionsToOffsetAndMetadata().get().get(partition));

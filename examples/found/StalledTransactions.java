@@ -11,12 +11,13 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.KafkaException;
 
 /**
- * Ten applications commit transactions to one topic. Other topics are deleted while somebody writes to them in transactions.
- * After one of the deletions all ten applications wait for half a minute.
+ * Ten producers commit transactions to one topic. Other topics are deleted while transactional producers are writing to them.
+ * After one of the deletions, all ten producers stall for 30 s.
  *
  *   java -cp 'KAFKA/libs/*' StalledTransactions.java BROKERS [DELETIONS]
  *
- * Topics have one replica. Not every deletion does it, so up to 20 topics are deleted; it ends with the first that does.
+ * The topics have a replication factor of 1. Not every deletion triggers the bug, so the program deletes up to 20 topics and stops
+ * at the first stall.
  */
 class StalledTransactions {
     static final int WRITERS = 10;

@@ -10,21 +10,21 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * Three batches of an idempotent producer are stored, and the answers are lost. The next leader takes eight later ones, and no
- * longer knows the first three when they are sent again. Two of them are stored a second time.
+ * A leader stores three batches from an idempotent producer, but the responses are lost. The new leader accepts eight later
+ * batches and no longer recognizes the first three when the producer retries them. Two of the three batches are stored twice.
  *
  *   java -cp 'KAFKA/libs/*' StoredTwice.java BROKERS FAULTS
  *
- * The cluster needs brokers 1, 2 and 3. FAULTS is a command of yours that makes the faults, since that depends on where the
- * brokers run. The program calls it with these words:
+ * The cluster needs brokers 1, 2 and 3. FAULTS is a command that injects faults, such as 'sh faults.sh'. The program calls the
+ * command with these arguments:
  *
- *   FAULTS freeze 3        broker 3 stands still (SIGSTOP)
- *   FAULTS cut-client 1    no packet passes between this machine and broker 1, and none is answered with a reset
- *   FAULTS thaw 3          broker 3 goes on (SIGCONT)
- *   FAULTS cut-off 1       no packet passes between broker 1 and all others
- *   FAULTS heal            all packets pass again
+ *   FAULTS freeze 3        pause broker 3 (SIGSTOP)
+ *   FAULTS cut-client 1    drop all packets between this machine and broker 1, without sending a TCP reset
+ *   FAULTS thaw 3          resume broker 3 (SIGCONT)
+ *   FAULTS cut-off 1       drop all packets between broker 1 and every other host
+ *   FAULTS heal            restore the network
  *
- * It takes three minutes.
+ * A run takes three minutes.
  */
 class StoredTwice {
     static final long START = System.nanoTime();
@@ -100,7 +100,7 @@ class StoredTwice {
     static void faults(String command, String fault) throws Exception {
         say(fault);
         int status = new ProcessBuilder("sh", "-c", command + " " + fault).inheritIO().start().waitFor();
-        if (status != 0) throw new IllegalStateException(fault + " has status " + status);
+        if (status != 0) throw new IllegalStateException(fault + " failed with exit status " + status);
     }
 
     static void say(String what) {

@@ -15,12 +15,12 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.TopicPartition;
 
 /**
- * Two members of a group with group.protocol=consumer read a topic of two partitions, which is deleted and made again within
- * 0.2 s. For some seconds both process the same partition.
+ * Two members of a group with group.protocol=consumer read a topic with two partitions. The topic is deleted and recreated within
+ * 0.2 s. For a few seconds, both members process the same partition.
  *
  *   java -cp 'KAFKA/libs/*' TwoOwners.java BROKERS [GROUPS]
  *
- * Not every group shows it, so four of them do the same at once, each with a topic of its own. Takes a minute.
+ * The bug does not affect every group, so the program runs four groups at once, each with its own topic. A run takes one minute.
  */
 class TwoOwners {
     static final long START = System.nanoTime();
@@ -52,7 +52,7 @@ class TwoOwners {
             admin.deleteTopics(List.of(topic)).all().get();
             Thread.sleep(200);
             admin.createTopics(topics).all().get();
-            say(name + ": the topic is deleted and made again");
+            say(name + ": the topic is deleted and recreated");
             for (int i = 0; i < 150; i++) {
                 for (int p = 0; p < 2; p++) producer.send(new ProducerRecord<>(topic, p, null, "record " + i));
                 Thread.sleep(100);
@@ -75,10 +75,10 @@ class TwoOwners {
             "value.deserializer", "org.apache.kafka.common.serialization.StringDeserializer"))) {
             consumer.subscribe(List.of(topic), new ConsumerRebalanceListener() {
                 public void onPartitionsAssigned(Collection<TopicPartition> partitions) {
-                    say(group + ": " + name + " gets " + numbers(partitions));
+                    say(group + ": " + name + " is assigned " + numbers(partitions));
                 }
                 public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
-                    say(group + ": " + name + " gives up " + numbers(partitions));
+                    say(group + ": " + name + " revokes " + numbers(partitions));
                 }
             });
             while (!stop.get()) {

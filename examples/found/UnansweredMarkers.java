@@ -15,13 +15,13 @@ import org.apache.kafka.common.requests.WriteTxnMarkersRequest;
 import org.apache.kafka.common.requests.WriteTxnMarkersRequest.TxnMarkerEntry;
 
 /**
- * A WriteTxnMarkers request with two markers, one of them for a topic that does not exist. If that marker is the last one, the
- * broker never answers.
+ * Sends a WriteTxnMarkers request with two markers, one of which is for a topic that does not exist. If that marker comes last,
+ * the broker never responds.
  *
  *   java -cp 'KAFKA/libs/*' UnansweredMarkers.java HOST:PORT
  *
- * HOST:PORT is a broker of a cluster with one broker. The program sends what a transaction coordinator sends: run it on a test
- * cluster only. It needs the jars of Kafka 4.3 or later, and takes 45 s.
+ * HOST:PORT is the address of a single-broker cluster. The program sends the requests of a transaction coordinator, so run it only
+ * on a test cluster. The program needs the jars of Kafka 4.3 or later, and a run takes 45 s.
  */
 class UnansweredMarkers {
     static final int PATIENCE_MS = 40_000;
@@ -56,9 +56,9 @@ class UnansweredMarkers {
             out.write(request.array(), request.arrayOffset() + request.position(), request.remaining());
             long sent = System.nanoTime();
             new DataInputStream(socket.getInputStream()).readInt();
-            System.out.printf("%-12s answered after %d ms%n", what, (System.nanoTime() - sent) / 1_000_000);
+            System.out.printf("%-12s responded after %d ms%n", what, (System.nanoTime() - sent) / 1_000_000);
         } catch (SocketTimeoutException e) {
-            System.out.printf("%-12s NO ANSWER in %d s%n", what, PATIENCE_MS / 1000);
+            System.out.printf("%-12s NO RESPONSE in %d s%n", what, PATIENCE_MS / 1000);
         }
     }
 }
