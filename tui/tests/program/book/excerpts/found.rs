@@ -1,4 +1,4 @@
-//! The outputs of the page about faults of Apache Kafka.
+//! The program outputs shown on the pages about bugs and pitfalls in Apache Kafka.
 
 use super::{Excerpt, excerpt, line};
 
@@ -148,6 +148,19 @@ pub const FOUND: &[Excerpt] = &[
             line("b3   · ISR of status-0 is now {1,2,3}"),
             line("b1   ★ leads status-0 from e3"),
             line("reader ⇐ reads status-0"),
+        ],
+    ),
+    excerpt(
+        "found-downgrade.txt",
+        "run found/downgrade-loses-one --all",
+        &[
+            line("new  · gives up orders-1"),
+            line("b1   ╳ removes new-1.1 from g"),
+            line("b1   · g changes to the classic protocol"),
+            line("moves group g to PreparingRebalance"),
+            line("shut down coordinator(g)"),
+            line("b2   · loads g in epoch 2"),
+            line("found     g: no member owns"),
         ],
     ),
 ];
