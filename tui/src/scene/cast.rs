@@ -1,4 +1,4 @@
-//! Who and what a picture has: one partition with up to three of its brokers, one producer, up to two consumers, and up to two records.
+//! Selects what an animation shows: one partition, one producer, and up to three brokers, two consumers and two records.
 
 use std::collections::BTreeSet;
 
@@ -6,36 +6,38 @@ use tribunal::event::{Event, Fact, ReplicaFact, WorldFact};
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal::trace::Names;
 use tribunal::trace::keys::is_plain;
+use tribunal::trace::narration::caption::{Actor, Records};
+use tribunal::trace::narration::listed;
 
 use super::Focus;
 use super::moment::Node;
 use super::survey::{Life, Survey};
 
-/// A picture has room for so many brokers, for so many offsets in each, and for so many consumers.
+/// The maximum numbers of brokers, offsets per broker and consumers in an animation.
 const BROKERS: usize = 3;
 const SLOTS: usize = 3;
 const READERS: usize = 2;
-/// A longer key does not fit into a slot.
+/// The length of the longest key that fits in a slot, in characters.
 const KEY_MAX: usize = 9;
-/// The records of this topic are orders, which a shop sends and a warehouse reads. All others are records.
+/// The topic whose records are called orders, whose producer is called the shop and whose consumer is called the warehouse.
 const ORDERS: &str = "orders";
 
 #[derive(Clone, Debug)]
 pub(super) struct Cast {
     pub(super) partition: TopicPartition,
-    /// In the order of their ids. Beside the replicas there may be machines without a copy.
+    /// The brokers, sorted by ID. The list may include brokers that do not host a replica of the partition.
     pub(super) brokers: Vec<ProcessId>,
-    /// Those of them that have the partition.
+    /// The indexes of the brokers that host a replica of the partition.
     pub(super) replicas: BTreeSet<usize>,
     pub(super) shop: ProcessId,
     pub(super) readers: Vec<ProcessId>,
-    /// In the order in which they were sent.
+    /// The records, in the order in which they were sent.
     pub(super) records: Vec<ShownRecord>,
-    /// The record whose way is told.
+    /// The index of the record that the animation follows.
     pub(super) followed: usize,
-    /// The offset of each slot.
+    /// The log offset of each slot.
     pub(super) offsets: Vec<Offset>,
-    /// What the run has and the picture has not, as a sentence. Empty: nothing.
+    /// A note about the parts of the run that the animation omits, or an empty string if nothing is omitted.
     pub(super) left_out: String,
     pub(super) names: Names,
     is_orders: bool,
@@ -44,14 +46,14 @@ pub(super) struct Cast {
 #[derive(Clone, Debug)]
 pub(super) struct ShownRecord {
     pub(super) life: Life,
-    /// What stands in its slot.
+    /// The label of the record in a log slot.
     pub(super) key: String,
 }
 
 impl Cast {
-    /// `None`: the followed record is not sent in this run.
+    /// Returns `None` if the followed record is not sent in this run.
     pub(super) fn of(events: &[Event], names: Names, survey: &Survey, focus: &Focus) -> Option<Self> {
-        // Under other settings a record may go to another partition.
+        // With different settings, the producer may send the record to a different partition.
         let digest = *focus.records.get(focus.followed)?;
         let main = survey.life((focus.partition, digest)).or_else(|| survey.lives.iter().find(|life| life.id.1 == digest))?;
         let partition = main.id.0;
@@ -82,14 +84,15 @@ impl Cast {
         Some(cast)
     }
 
-    /// `The run is larger. This is orders-0: 2 of 24 records and 2 of 5 consumers.`
+    /// Returns a sentence that says how much of the run is shown, such as `2 of 24 records and 2 of 5 consumers`. Returns an empty
+    /// string if the whole run is shown.
     fn shares(&self, survey: &Survey, all_replicas: usize) -> String {
         let partitions: BTreeSet<TopicPartition> = survey.lives.iter().map(|life| life.id.0).collect();
         let readers: BTreeSet<ProcessId> = survey.polls.iter().map(|(_, reader)| *reader).collect();
         let shares = [
             (self.records.len(), survey.lives.iter().map(|life| life.sends).sum(), "records"),
-            (1, partitions.len(), "partitions in use"),
-            (self.replicas.len(), all_replicas, "copies"),
+            (1, partitions.len(), "active partitions"),
+            (self.replicas.len(), all_replicas, "replicas"),
             (self.readers.len(), readers.len(), "consumers"),
         ];
         let parts =
@@ -98,7 +101,7 @@ impl Cast {
         if parts.is_empty() {
             return String::new();
         }
-        format!("The run is larger. This is {}: {}.", self.names.partition(self.partition), listed(&parts))
+        format!("The animation shows only part of the run ({}): {}.", self.names.partition(self.partition), listed(&parts))
     }
 
     pub(super) fn record(&self, partition: TopicPartition, digest: Digest) -> Option<usize> {
@@ -122,7 +125,7 @@ impl Cast {
         self.broker(process).map(Node::Broker).or(shop).or_else(|| self.reader(process).map(Node::Reader))
     }
 
-    /// The name that the scenario has for it.
+    /// Returns the name that the scenario gives to a process.
     pub(super) fn id(&self, node: Node) -> String {
         let process = match node {
             Node::Broker(index) => self.brokers.get(index).copied(),
@@ -132,46 +135,33 @@ impl Cast {
         process.map(|process| self.names.process(process).into_owned()).unwrap_or_default()
     }
 
-    /// Its name within a sentence.
-    pub(super) fn name(&self, node: Node) -> String {
+    pub(super) fn actor(&self, node: Node) -> Actor {
         match node {
-            Node::Shop if self.is_orders => "the shop".to_owned(),
-            Node::Reader(_) if self.is_orders && self.readers.len() == 1 => "the warehouse".to_owned(),
-            _ => self.id(node),
+            Node::Shop if self.is_orders => Actor::Shop,
+            Node::Reader(_) if self.is_orders && self.readers.len() == 1 => Actor::Warehouse,
+            _ => Actor::Named(self.id(node)),
         }
     }
 
-    /// Its name on its box.
-    pub(super) fn label(&self, node: Node) -> String {
-        let name = self.name(node);
-        name.strip_prefix("the ").map_or_else(|| name.clone(), capital)
-    }
-
-    /// `Bob’s order`, `Alice’s and Bob’s orders`, or `order E` where the key is no name of a person.
-    pub(super) fn words(&self, records: impl IntoIterator<Item = usize>) -> String {
-        let keys: Vec<String> = records.into_iter().filter_map(|record| Some(self.records.get(record)?.key.clone())).collect();
-        let noun = format!("{}{}", if self.is_orders { "order" } else { "record" }, if keys.len() == 1 { "" } else { "s" });
-        let is_name = |key: &String| key.len() > 2 && key.starts_with(char::is_uppercase) && key.chars().all(char::is_alphabetic);
-        if keys.iter().all(is_name) {
-            format!("{} {noun}", listed(&keys.iter().map(|key| format!("{key}’s")).collect::<Vec<_>>()))
-        } else {
-            format!("{noun} {}", listed(&keys))
-        }
+    /// Returns the description that captions use for the records at the given indexes.
+    pub(super) fn describe(&self, records: impl IntoIterator<Item = usize>) -> Records {
+        let keys = records.into_iter().filter_map(|record| Some(self.records.get(record)?.key.clone())).collect();
+        Records { keys, are_orders: self.is_orders }
     }
 }
 
-/// The brokers of the picture, those of them with a copy, and the number of all replicas.
+/// Returns the brokers to show, the indexes of the shown brokers that host a replica, and the total number of replicas.
 fn brokers(events: &[Event], partition: TopicPartition, lives: &[&Life]) -> (Vec<ProcessId>, BTreeSet<usize>, usize) {
     let is_replica = |event: &&Event| {
         matches!(&event.fact,
             Fact::Replica(ReplicaFact::BecameLeader { partition: of, .. } | ReplicaFact::BecameFollower { partition: of, .. })
                 if *of == partition)
     };
-    // Who has taken a record comes first.
+    // Prefer the brokers that appended one of the records as leader.
     let leaders = lives.iter().flat_map(|life| &life.stored).map(|(broker, ..)| *broker);
     let all_replicas = distinct(leaders.chain(events.iter().filter(is_replica).map(|event| event.process)));
     let with_copy: BTreeSet<ProcessId> = all_replicas.iter().copied().take(BROKERS).collect();
-    // A small cluster is shown whole, so that machines stay in their places when there are fewer copies.
+    // Show every broker of a small cluster so that the boxes do not move when the user lowers the replication factor.
     let is_start = |event: &&Event| {
         matches!((&event.fact, event.process), (Fact::World(WorldFact::ProcessStarted { .. }), ProcessId::Broker(_)))
     };
@@ -181,8 +171,12 @@ fn brokers(events: &[Event], partition: TopicPartition, lives: &[&Life]) -> (Vec
     (brokers, replicas, all_replicas.len())
 }
 
-/// Those with whom something goes wrong, then who reads the records, then those of another future, then who reads their
-/// partition outside of a group.
+/// Selects the consumers to show, in this order of preference:
+///
+/// 1. consumers that skip or reprocess one of the records;
+/// 2. other consumers that read one of the records;
+/// 3. the `known` consumers, which appear in the run that this run is compared with;
+/// 4. consumers that read the partition without a consumer group.
 pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life], known: &[ProcessId]) -> Vec<ProcessId> {
     let reads = || lives.iter().rev().flat_map(|life| life.readers.iter().map(move |reader| (*life, *reader)));
     let troubled = reads().filter(|(life, reader)| survey.is_skipped(life, *reader) || survey.is_repeated(life, *reader));
@@ -195,7 +189,8 @@ pub(super) fn readers(survey: &Survey, partition: TopicPartition, lives: &[&Life
     readers
 }
 
-/// The offsets that the records get, and the next ones if those stay empty: a slot that looks free is free.
+/// Returns the offsets of the records. Subsequent offsets are added only if they are never written, so that a slot that looks empty
+/// really is empty.
 fn offsets(survey: &Survey, main: &Life, lives: &[&Life]) -> Vec<Offset> {
     let mut offsets = distinct([main].iter().chain(lives).flat_map(|life| &life.stored).map(|(_, offset, _)| *offset));
     offsets.truncate(SLOTS);
@@ -219,7 +214,7 @@ fn distinct<T: Ord + Copy>(all: impl Iterator<Item = T>) -> Vec<T> {
 
 fn key(life: &Life) -> String {
     let key = life.key.as_ref().and_then(|key| std::str::from_utf8(key).ok());
-    // XML has no way to write the last two characters of the plane.
+    // XML cannot represent U+FFFE or U+FFFF.
     let key =
         key.filter(|key| !key.is_empty() && key.chars().all(|letter| is_plain(letter) && !"\u{fffe}\u{ffff}".contains(letter)));
     match key {
@@ -227,17 +222,4 @@ fn key(life: &Life) -> String {
         Some(key) => key.to_owned(),
         None => life.send.0.to_string(),
     }
-}
-
-/// `a, b and c`
-pub(super) fn listed(parts: &[String]) -> String {
-    match parts.split_last() {
-        Some((last, before)) if !before.is_empty() => format!("{} and {last}", before.join(", ")),
-        _ => parts.concat(),
-    }
-}
-
-pub(super) fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
 }

@@ -1,8 +1,11 @@
-//! The picture as one SVG file without scripts: pieces that only move, grow and fade, each with its keyframes.
+//! Renders the animation as one SVG file without scripts. Each element has CSS keyframes that move, scale and fade it.
 //!
-//! Keyframes come from the plan, which knows every corner. Without animation, as for readers who want less motion, the last moment stands.
+//! The keyframes are computed from the [`Plan`]. If animation is disabled, for example because the user prefers reduced motion, the
+//! file shows the final frame.
 
 use std::fmt::Write as _;
+
+use tribunal::trace::narration::caption::{Actor, Badge};
 
 use super::cast::Cast;
 use super::moment::{FLIGHT, Flying, Node, Seen, Spot};
@@ -10,20 +13,21 @@ use super::places::{Places, Point};
 use super::plan::{Flight, Plan, Span};
 use super::targets::links;
 
-/// How long the end stands before the picture begins again.
+/// The time for which the final frame is held before the animation loops, in milliseconds.
 const HOLD: i64 = 3_000;
 const FADE: i64 = 250;
-/// The room of a file for its sentence above the picture, and for what it leaves out below.
+/// The heights that a standalone file reserves for the caption above the drawing and for the note about omissions below the
+/// drawing.
 const ABOVE: i64 = 60;
 const BELOW: i64 = 26;
-/// A record that falls out of its log, and how far.
+/// The duration and the distance of a record's fall when the record is removed from a log.
 const FALL: (i64, i64) = (650, 46);
-/// A moving record is larger, in percent.
+/// The size of a moving record, as a percentage of its normal size.
 const GROWN: i64 = 125;
-/// The parts of a flight: slow, fast, slow.
+/// The number of keyframe intervals used to approximate an ease-in-out movement.
 const PARTS: i64 = 12;
 
-/// Where a piece is at a time: its place, its size and its opacity in percent.
+/// A keyframe, which holds an element's position, size and opacity at one time. Size and opacity are percentages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Key {
     at: i64,
@@ -32,7 +36,7 @@ struct Key {
     opacity: i64,
 }
 
-/// A part of the drawing, in the order in which parts cover each other.
+/// An element of the drawing. Elements in higher layers cover elements in lower layers.
 struct Piece {
     layer: usize,
     svg: String,
@@ -47,7 +51,8 @@ struct Film<'a> {
     pieces: Vec<Piece>,
 }
 
-/// The picture. A file has its sentences above it and obeys a wish for less motion; a page does both itself.
+/// Returns the SVG source. A standalone file includes the captions and honors `prefers-reduced-motion`, whereas the web page
+/// handles both itself.
 pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_file: bool) -> String {
     let mut film = Film { places, plan, cast, turns: plan.turns(), pieces: Vec::new() };
     film.draw_ground();
@@ -68,7 +73,7 @@ pub(super) fn film(places: &Places, plan: &Plan, cast: &Cast, title: &str, is_fi
 }
 
 impl Film<'_> {
-    /// A piece that stays where it is, with an opacity that depends on the time and changes at the turns of the plan.
+    /// Adds a stationary element whose opacity is a function of time. The function is sampled whenever the plan changes.
     fn put_while(&mut self, layer: usize, svg: String, place: Point, opacity: impl Fn(i64) -> i64) {
         let edges = self.plan.sentences.iter().map(|sentence| sentence.from);
         let mut times: Vec<i64> = self.turns.iter().copied().chain(edges).collect();
@@ -77,7 +82,7 @@ impl Film<'_> {
         let mut keys: Vec<Key> = Vec::new();
         for at in times {
             let now = opacity(at);
-            // A fade that has not ended yet ends here: keys must be in order.
+            // End any fade that is still in progress, because keyframes must be in chronological order.
             if let Some(last) = keys.last_mut().filter(|last| last.opacity != now && last.at >= at) {
                 last.at = at - 1;
             }
@@ -100,7 +105,7 @@ impl Film<'_> {
         let kafka = self.places.kafka;
         let (width, height) = (kafka.width, kafka.height);
         let name = if self.places.is_tall {
-            // Between the links to the readers and the machine below.
+            // Place the label between the consumer links and the bottom broker.
             text(self.places.broker(1).x - 8 - kafka.middle().0, height / 2 - 12, "Kafka", "area", "end")
         } else {
             text(width / 2 - 20, 36 - height / 2, "Kafka", "area", "end")
@@ -109,7 +114,7 @@ impl Film<'_> {
         let controller = self.places.controller;
         let name = text(0, 5, "controller", if self.places.is_tall { "tiny" } else { "soft" }, "middle");
         let svg = card("card", (controller.width, controller.height), 13) + &name;
-        // A small picture has room for it only while it acts.
+        // The tall layouts have little room, so they show the controller only during an election.
         let acts: Vec<i64> =
             self.plan.flights.iter().filter(|flight| flight.what == Flying::Star).map(|flight| flight.at).collect();
         let is_there = |time: i64| acts.iter().any(|at| (at - FADE..at + FLIGHT).contains(&time));
@@ -121,7 +126,7 @@ impl Film<'_> {
         }
     }
 
-    /// Only links that are in use or cut.
+    /// Draws the network links. A link is visible only while it is in use or has failed.
     fn draw_links(&mut self) {
         let plan = self.plan;
         for link in links(self.cast) {
@@ -133,7 +138,7 @@ impl Film<'_> {
         }
     }
 
-    /// The empty slots of a machine with their offsets, around its middle.
+    /// Returns the SVG for a broker's empty slots and their offsets, relative to the center of the broker.
     fn slots(&self, broker: usize) -> String {
         let middle = self.places.broker(broker).middle();
         let slot = |(slot, offset): (usize, &tribunal::ids::Offset)| {
@@ -145,12 +150,13 @@ impl Film<'_> {
         self.cast.offsets.iter().enumerate().map(slot).collect()
     }
 
-    /// The name of a machine and a word about it, around its middle. `indent`: the room for a star.
-    fn heading(&self, broker: usize, indent: i64, word: &str, class: &str) -> String {
+    /// Returns the SVG for a broker's name and badge, relative to the center of the broker. `indent` leaves room for the leader's
+    /// star.
+    fn heading(&self, broker: usize, indent: i64, badge: Badge, class: &str) -> String {
         let area = self.places.broker(broker);
         let top = 28 - area.height / 2;
-        text(14 + indent - area.width / 2, top, &self.cast.label(Node::Broker(broker)), &format!("name {class}"), "start")
-            + &text(area.width / 2 - 14, top, word, &format!("soft {class}"), "end")
+        text(14 + indent - area.width / 2, top, self.cast.actor(Node::Broker(broker)).title(), &format!("name {class}"), "start")
+            + &text(area.width / 2 - 14, top, &badge.to_string(), &format!("soft {class}"), "end")
     }
 
     fn draw_machines(&mut self) {
@@ -161,16 +167,16 @@ impl Film<'_> {
             let is_up = move |time| !plan.is_down(Node::Broker(broker), time);
             let leads = move |time| shown(is_up(time) && plan.leads(broker, time));
             self.put(1, card("card", size, 10) + &self.slots(broker), middle);
-            self.put_while(1, card("lead", size, 10) + &self.heading(broker, 22, "leader", ""), middle, leads);
-            let word = if self.cast.replicas.contains(&broker) { "follower" } else { "no copy" };
-            self.put_while(1, self.heading(broker, 0, word, ""), middle, |time| shown(is_up(time) && !plan.leads(broker, time)));
+            self.put_while(1, card("lead", size, 10) + &self.heading(broker, 22, Badge::Leader, ""), middle, leads);
+            let role = if self.cast.replicas.contains(&broker) { Badge::Follower } else { Badge::NoReplica };
+            self.put_while(1, self.heading(broker, 0, role, ""), middle, |time| shown(is_up(time) && !plan.leads(broker, time)));
             self.put_while(3, STAR.to_owned(), self.places.point(Spot::Star(broker)), leads);
         }
     }
 
     fn draw_clients(&mut self) {
         for client in [Node::Shop].into_iter().chain((0..self.cast.readers.len()).map(Node::Reader)) {
-            let (area, label) = (self.places.area(client), self.cast.label(client));
+            let (area, actor) = (self.places.area(client), self.cast.actor(client));
             let (x, y) = (12 - area.width / 2, -area.height / 2);
             let (baseline, room) = match (self.places.is_flat(client), self.places.is_tall) {
                 (true, _) => (-2, area.width * 25 / 100),
@@ -178,10 +184,13 @@ impl Film<'_> {
                 (false, false) => (y + 32, area.width - 64),
             };
             let mut svg = card("card", (area.width, area.height), 18);
-            svg += &fitted((x, baseline), &label, "name", "start", (if self.places.is_small { 17 } else { 20 }, room));
-            let icon =
-                [("Shop", BASKET), ("Warehouse", HOUSE)].into_iter().find(|(name, _)| *name == label && !self.places.is_tall);
-            if let Some((_, icon)) = icon {
+            svg += &fitted((x, baseline), actor.title(), "name", "start", (if self.places.is_small { 17 } else { 20 }, room));
+            let icon = match actor {
+                Actor::Shop => Some(BASKET),
+                Actor::Warehouse => Some(HOUSE),
+                Actor::Named(_) => None,
+            };
+            if let Some(icon) = icon.filter(|_| !self.places.is_tall) {
                 let _ =
                     write!(svg, "<path class=\"icon\" transform=\"translate({} {})\" d=\"{icon}\"/>", area.width / 2 - 44, y + 14);
             }
@@ -211,7 +220,7 @@ impl Film<'_> {
         let (plan, places) = (self.plan, self.places);
         let is_seen = |time| shown(span.is_at(time));
         let letters = if places.is_small { 12 } else { 14 };
-        // The disk of a dead machine keeps what it has.
+        // A crashed broker keeps its records on disk, so dim the records instead of hiding them.
         let on = |node| move |time| if plan.is_down(node, time) { is_seen(time) * 55 / 100 } else { is_seen(time) };
         match &span.seen {
             &Seen::Record { broker, slot, record } => {
@@ -226,17 +235,17 @@ impl Film<'_> {
             &Seen::Hole { broker, slot, record } => {
                 self.put_while(2, self.hole(record, inner(places.slot)), places.point(Spot::Slot { broker, slot }), is_seen);
             }
-            &Seen::Mark { broker, slot, word } => {
-                let svg = text(0, -places.slot.1 / 2 - 2, word, "tiny mark", "middle");
+            &Seen::Mark { broker, slot, badge } => {
+                let svg = text(0, -places.slot.1 / 2 - 2, &badge.to_string(), "tiny mark", "middle");
                 self.put_while(2, svg, places.point(Spot::Slot { broker, slot }), on(Node::Broker(broker)));
             }
             &Seen::Line { client, record, is_missing } => {
                 let svg = if is_missing { self.hole(record, places.chip) } else { self.record(record, places.chip) };
                 self.put_while(2, svg, places.point(Spot::Line(client, record)), on(client));
             }
-            Seen::Note { client, record, note } => {
+            Seen::Note { client, record, badge } => {
                 let room = if places.is_small && places.is_flat(*client) { 64 } else { 104 };
-                let svg = fitted((places.chip.0 / 2 + 4, 5), note, "note", "start", (letters, room));
+                let svg = fitted((places.chip.0 / 2 + 4, 5), &badge.to_string(), "note", "start", (letters, room));
                 self.put_while(2, svg, places.point(Spot::Line(*client, *record)), on(*client));
             }
             Seen::Status(client, status) => {
@@ -246,15 +255,15 @@ impl Film<'_> {
                     (false, true) => ((area.x + area.width - 12, area.y + 22), "end", area.width / 2),
                     (false, false) => ((area.x + 12, area.y + 54), "start", area.width - 24),
                 };
-                self.put_while(2, fitted((0, 0), status, "soft", anchor, (letters, room)), place, is_seen);
+                self.put_while(2, fitted((0, 0), &status.to_string(), "soft", anchor, (letters, room)), place, is_seen);
             }
-            &Seen::Down(node, word) => {
+            &Seen::Down(node, outage) => {
                 let area = places.area(node);
                 let svg = match node {
                     Node::Broker(broker) => {
                         card("card off", (area.width, area.height), 10)
                             + &self.slots(broker)
-                            + &self.heading(broker, 0, word, "offtext")
+                            + &self.heading(broker, 0, Badge::Down(outage), "offtext")
                     }
                     _ => card("away", (area.width, area.height), 18),
                 };
@@ -265,8 +274,9 @@ impl Film<'_> {
         }
     }
 
-    /// What moves goes along the link between two boxes. Its keys stand at equal times, and the places between them are far apart in the
-    /// middle of the way. `has_arrow`: an arrow along the link stands in for it where a page shows no motion.
+    /// Draws an item that moves along the link between two boxes. The keyframes are evenly spaced in time, and the item moves
+    /// fastest halfway along the path. If `has_arrow` is set, an arrow is also drawn, which the web page shows when motion is
+    /// disabled.
     fn draw_flight(&mut self, flight: &Flight, has_arrow: bool) {
         let Flight { what, from, to, is_lost, at } = *flight;
         let link = from.node().zip(to.node()).map(|(from, to)| self.places.link(from, to)).unwrap_or_default();
@@ -274,14 +284,15 @@ impl Film<'_> {
         let way: Vec<Point> = [self.places.point(from)].into_iter().chain(link.iter().copied()).chain(end).collect();
         let (svg, grown) = match what {
             Flying::Record(record) => (self.record(record, inner(self.places.slot)), GROWN),
-            Flying::Answer(record, word) => {
-                (card(&format!("ans {}", self.hero(record)), (86, 32), 16) + &text(0, 5, word, "note", "middle"), GROWN)
+            Flying::Answer(record) => {
+                let label = text(0, 5, &Badge::Acknowledged.to_string(), "note", "middle");
+                (card(&format!("ans {}", self.hero(record)), (86, 32), 16) + &label, GROWN)
             }
             Flying::Star => (STAR.to_owned(), 190),
         };
         let mut keys = vec![Key { at: at - 1, place: self.places.point(from), size: 100, opacity: 0 }];
         for part in 0..=PARTS {
-            // A record that nobody takes is there after two thirds of its time, and falls.
+            // A lost item reaches the end of the link after two thirds of the flight time and then falls.
             let done = if is_lost { (part * 3 / 2).min(PARTS) } else { part };
             let is_inside = part > 0 && part < PARTS;
             let falls = is_lost && part * 3 > PARTS * 2;
@@ -290,9 +301,9 @@ impl Film<'_> {
             let opacity = if falls { (PARTS - part) * 300 / PARTS } else { 100 };
             keys.push(Key { at: at + FLIGHT * part / PARTS, place, size: if is_inside { grown } else { 100 }, opacity });
         }
-        // It stays while what it becomes fades in.
+        // Keep the moving item visible while its stationary replacement fades in.
         keys.extend(keys.last().copied().map(|last| Key { at: at + FLIGHT + FADE, opacity: 0, ..last }));
-        if let (false, Flying::Record(record) | Flying::Answer(record, _)) = (link.is_empty(), what) {
+        if let (false, Flying::Record(record) | Flying::Answer(record)) = (link.is_empty(), what) {
             let (look, key) = (self.hero(record), |at, opacity| Key { at, place: (0, 0), size: 100, opacity });
             let keys = vec![key(at, 0), key(at + FADE, 100), key(at + FLIGHT - FADE, 100), key(at + FLIGHT, 0)];
             self.pieces.push(Piece { layer: 0, svg: path(&format!("trail {look}"), &link), keys });
@@ -320,7 +331,8 @@ impl Film<'_> {
                 for (at, key) in
                     piece.keys.first().map(|first| (0, first)).into_iter().chain(piece.keys.iter().map(|key| (key.at, key)))
                 {
-                    // Two keys a millisecond apart must not have the same percentage: the first would be lost.
+                    // Keyframes that are one millisecond apart need distinct percentages, or the second keyframe would override the
+                    // first.
                     let part = at.clamp(0, whole) * 1_000_000 / whole;
                     let _ = write!(frames, "{}.{:04}%{{{}}}", part / 10_000, part % 10_000, look(key));
                 }
@@ -331,7 +343,8 @@ impl Film<'_> {
         let mut motion = format!("g[id]{{animation:{whole}ms linear infinite}}\n{css}");
         let (width, mut height, mut top, mut ground) = (self.places.size.0, self.places.size.1 + 4, 0, String::new());
         if is_file {
-            // Within an `img` element browsers ignore the reader's wish: there the address `….svg#still` stops the motion.
+            // Browsers ignore `prefers-reduced-motion` inside an `img` element, so the URL fragment `#still` also stops the
+            // animation.
             motion = format!("@media (prefers-reduced-motion:no-preference){{{motion}}}\n#still:target g{{animation:none}}");
             (top, height) = (-ABOVE, height + ABOVE + if self.cast.left_out.is_empty() { 0 } else { BELOW });
             ground = format!("<rect y=\"{top}\" width=\"100%\" height=\"100%\" fill=\"var(--ground)\"/>\n");
@@ -355,13 +368,13 @@ fn shown(is_shown: bool) -> i64 {
     if is_shown { 100 } else { 0 }
 }
 
-/// How far a move has come after a part of its time, of [`PARTS`]: slow, fast, slow. Of a thousand.
+/// Returns the distance covered after `part` of [`PARTS`] intervals, in thousandths of the path, with cubic ease-in-out.
 fn eased(part: i64) -> i64 {
     let cube = |part: i64| 4_000 * part * part * part / (PARTS * PARTS * PARTS);
     if part * 2 < PARTS { cube(part) } else { 1_000 - cube(PARTS - part) }
 }
 
-/// The point after so many thousandths of a way.
+/// Returns the point at the given distance along a path, measured in thousandths of the path's length.
 fn along(way: &[Point], thousandths: i64) -> Point {
     let length = |from: Point, to: Point| ((to.0 - from.0).pow(2) + (to.1 - from.1).pow(2)).isqrt();
     let legs = || way.iter().copied().zip(way.iter().copied().skip(1));
@@ -383,12 +396,12 @@ fn look(key: &Key) -> String {
     format!("transform:translate({x}px,{y}px){scale};opacity:{opacity}")
 }
 
-/// A record leaves a border around it.
+/// Returns the size of a record inside a slot, leaving a margin on every side.
 fn inner(size: Point) -> Point {
     (size.0 - 6, size.1 - 6)
 }
 
-/// A rounded box around the origin.
+/// Returns a rounded rectangle centered on the origin.
 fn card(class: &str, (width, height): Point, round: i64) -> String {
     let (x, y) = (-width / 2, -height / 2);
     format!("<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\" rx=\"{round}\"/>")
@@ -398,7 +411,8 @@ fn text(x: i64, y: i64, words: &str, class: &str, anchor: &str) -> String {
     format!("<text x=\"{x}\" y=\"{y}\" class=\"{}\" text-anchor=\"{anchor}\">{}</text>", class.trim_end(), escaped(words))
 }
 
-/// A text that is pressed into its room if it may be wider. The reader's font is unknown: this reckons with a wide one.
+/// Returns a text element that is compressed horizontally if it might be wider than `room`. The viewer's font is unknown, so the
+/// estimate assumes a wide font.
 fn fitted((x, y): Point, words: &str, class: &str, anchor: &str, (letter, room): (i64, i64)) -> String {
     let hundredths = |sign: char| match sign {
         ' ' | '.' | ',' | ':' | '’' | 'i' | 'l' | 'j' => 35,
@@ -417,7 +431,7 @@ fn path(class: &str, way: &[Point]) -> String {
     format!("<path class=\"{class}\" d=\"M{}\"/>", corners.join("L"))
 }
 
-/// A way that ends in the head of an arrow.
+/// Appends an arrowhead to a path.
 fn with_head(mut way: Vec<Point>) -> Vec<Point> {
     if let [.., from, tip] = *way {
         let long = ((tip.0 - from.0).pow(2) + (tip.1 - from.1).pow(2)).isqrt().max(1);
@@ -437,5 +451,6 @@ const GAP: &str = "<circle class=\"gap\" r=\"14\"/><path class=\"cross\" d=\"M-7
 const BASKET: &str = "M2 10L5 2H25L28 10A4.3 4.3 0 0 1 19.3 10A4.3 4.3 0 0 1 10.7 10A4.3 4.3 0 0 1 2 10ZM5 17V28H25V17";
 const HOUSE: &str = "M2 11L15 3L28 11V28H2ZM9 28V16H21V28M9 22H21";
 
-/// Two hues only: blue for records, orange for the one that is followed. All else is ink and grey, so that no colour carries a meaning alone.
+/// The style sheet. Records are blue, the followed record is orange, and everything else is monochrome. No information is conveyed
+/// by color alone.
 const LOOK: &str = include_str!("look.css");

@@ -1,15 +1,18 @@
-//! The moving picture: records move between a producer, three machines and consumers, as they do in a run, one sentence at a time.
+//! Builds an animation of a run in which records move between a producer, three brokers and the consumers, with one caption per
+//! step.
 //!
-//! | to understand | read |
+//! | topic | module |
 //! |---|---|
-//! | which records it follows | `survey` |
-//! | who and what the picture has | `cast` |
-//! | what happens, in sentences | `moment` · `teller` |
-//! | when it is seen | `plan` |
-//! | where it stands, and how it is drawn | `places` · `film` |
-//! | what can be clicked | `targets` |
+//! | choosing the records to follow | `survey` |
+//! | choosing the processes and offsets to show | `cast` |
+//! | turning events into captioned steps | `moment` · `teller` |
+//! | timing | `plan` |
+//! | layout and drawing | `places` · `film` |
+//! | clickable areas | `targets` |
 //!
-//! Invariant: what is seen at a time follows from the plan and that time alone.
+//! The wording of the captions is defined in [`tribunal::trace::narration::caption`].
+//!
+//! Invariant: each frame depends only on the plan and the time of the frame.
 
 mod cast;
 mod film;
@@ -25,6 +28,7 @@ mod tests;
 use tribunal::ids::{Digest, Offset, ProcessId, TopicPartition};
 use tribunal::time::Instant;
 use tribunal::trace::Trace;
+use tribunal::trace::narration::counted;
 
 use cast::Cast;
 use moment::Moment;
@@ -34,89 +38,91 @@ use plan::Plan;
 use survey::Survey;
 pub use targets::{SceneTarget, TargetKind};
 
-/// Where a picture is shown.
+/// The context in which an animation is displayed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SceneForm {
-    /// By itself: its sentences stand above it.
+    /// A standalone SVG file with the captions above the drawing.
     File,
-    /// In a page, which says them.
+    /// A web page, which displays the captions itself.
     Page,
-    /// In one half of a page.
+    /// One half of a web page that compares two runs.
     Half,
-    /// On a phone.
+    /// A web page on a narrow screen.
     Phone,
 }
 
-/// What a picture is asked to show.
+/// Selects the record that an animation follows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Wanted<'a> {
-    /// The record of the run that has most to tell: one that is lost, aborted, skipped, repeated or slow.
+    /// The most notable record in the run, such as a record that is lost, aborted, skipped, duplicated or delayed.
     #[default]
     Any,
-    /// The same within a topic.
+    /// The most notable record in a topic.
     Topic(&'a str),
     Partition(TopicPartition),
     Record(TopicPartition, Offset),
 }
 
-/// The records of a picture. It also holds for another future of the same scenario.
+/// The records that an animation shows. A focus can be reused for another run of the same scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Focus {
     partition: TopicPartition,
-    /// In the order in which they are sent.
+    /// The records, in the order in which they are sent.
     records: Vec<Digest>,
     followed: usize,
-    /// Those who read them, so that two futures have the same boxes.
+    /// The consumers of the records, which are stored here so that two compared runs show the same boxes.
     readers: Vec<ProcessId>,
-    /// The topics of the run that somebody writes to, and that of the records.
+    /// The names of all topics that are written to during the run.
     pub topics: Vec<String>,
     pub topic: String,
 }
 
-/// A sentence of a picture.
+/// A caption and its timing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SceneSentence {
     pub text: String,
-    /// In milliseconds of the picture.
+    /// The time at which the caption appears, in milliseconds from the start of the animation.
     pub from: i64,
-    /// From here on it only waits for the other future.
+    /// The time at which this step is complete. From then on, the step only waits for the other run in a comparison.
     pub rests: i64,
     pub until: i64,
-    /// The time in the run.
+    /// The simulated time of the step.
     pub at: Instant,
-    /// For a ruler: a word if it is a fault or an election, else empty.
+    /// The label on the progress bar for a fault, a recovery or an election. The label is empty for other steps.
     pub word: &'static str,
-    /// The picture at its end, in words.
+    /// A text description of the brokers at the end of the step.
     pub state: String,
 }
 
-/// A picture of a run, as an SVG file without scripts.
+/// An animation of a run, rendered as an SVG file without scripts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scene {
     pub svg: String,
-    /// Its question.
+    /// The question that the animation answers, such as `Where did Bob’s order go?`.
     pub title: String,
-    /// What it says, in order.
+    /// The captions, in order.
     pub sentences: Vec<SceneSentence>,
     pub targets: Vec<SceneTarget>,
-    /// What the run has and the picture has no room for, in sentences. Empty: nothing.
+    /// A note about the parts of the run that the animation omits, or an empty string if nothing is omitted.
     pub left_out: String,
 }
 
-/// Why a run has no picture.
+/// The reason why a run cannot be animated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoScene {
-    /// Nobody writes to what is wanted.
+    /// No client writes to the selected topic or partition.
     NoRecord,
-    /// No client's record was stored at that offset.
+    /// No client's record was written at the selected offset.
     NoOffset(Offset),
 }
 
 impl std::fmt::Display for NoScene {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::NoRecord => f.write_str("no client writes a record there, so nothing moves"),
-            Self::NoOffset(offset) => write!(f, "no record of a client has the offset {offset} there"),
+            Self::NoRecord => {
+                f.write_str("there is nothing to animate: no client writes a record to the selected topic or partition")
+            }
+            Self::NoOffset(offset) => write!(f, "no client wrote a record at offset {offset} of the selected partition"),
         }
     }
 }
@@ -124,11 +130,11 @@ impl std::fmt::Display for NoScene {
 impl std::error::Error for NoScene {}
 
 impl Focus {
-    /// A record, and the one that its producer has sent to the partition before it, which shows what is usual.
+    /// Selects a record to follow. The producer's previous record in the same partition is also selected, to show the normal case.
     ///
     /// # Errors
     ///
-    /// There is no such record.
+    /// Returns an error if no record matches `wanted`.
     pub fn of(trace: &Trace, wanted: Wanted<'_>) -> Result<Self, NoScene> {
         let (survey, names) = (Survey::of(&trace.events), trace.names());
         let main = match wanted {
@@ -152,7 +158,7 @@ impl Focus {
         Ok(Self { partition: main.id.0, followed: records.len() - 1, records, readers, topics, topic })
     }
 
-    /// The same records, of which the one at this place is followed, from 0. `None`: there are not so many.
+    /// Returns a focus that follows the record at the given 0-based index, or `None` if the index is out of range.
     #[must_use]
     pub fn following(self, followed: usize) -> Option<Self> {
         (followed < self.records.len()).then_some(Self { followed, ..self })
@@ -165,21 +171,21 @@ impl Focus {
 }
 
 impl Scene {
-    /// The way of the records through a run.
+    /// Builds the animation of the focused records in one run.
     ///
     /// # Errors
     ///
-    /// The followed record is not sent in this run.
+    /// Returns an error if the followed record is not sent in this run.
     pub fn of(trace: &Trace, focus: &Focus, form: SceneForm) -> Result<Self, NoScene> {
         let (cast, moments) = told(trace, focus)?;
         Ok(Self::drawn(&cast, &Plan::of(&moments), form))
     }
 
-    /// Two futures under one clock: what both have at the same time begins together.
+    /// Builds synchronized animations of two runs. Steps that occur in both runs start at the same time.
     ///
     /// # Errors
     ///
-    /// The followed record is not sent in one of them.
+    /// Returns an error unless the followed record is sent in both runs.
     pub fn beside([one, other]: [&Trace; 2], focus: &Focus, form: SceneForm) -> Result<[Self; 2], NoScene> {
         let (one, other) = (told(one, focus)?, told(other, focus)?);
         let [first, second] = Plan::together(&one.1, &other.1);
@@ -188,7 +194,7 @@ impl Scene {
 
     fn drawn(cast: &Cast, plan: &Plan, form: SceneForm) -> Self {
         let places = Places::of(form, cast.readers.len());
-        let title = format!("Where did {} go?", cast.words([cast.followed]));
+        let title = format!("Where did {} go?", cast.describe([cast.followed]));
         let sentence = |plan::Sentence { text, from, rests, until, at, word }| SceneSentence {
             text,
             from,
@@ -213,8 +219,8 @@ fn told(trace: &Trace, focus: &Focus) -> Result<(Cast, Vec<Moment>), NoScene> {
     let mut cast = Cast::of(&trace.events, trace.names(), &survey, focus).ok_or(NoScene::NoRecord)?;
     let (moments, untold) = teller::moments(&trace.events, &survey, &cast);
     if untold > 0 {
-        let steps = if untold == 1 { "step is" } else { "steps are" };
-        cast.left_out = format!("{} {untold} {steps} not told.", cast.left_out).trim_start().to_owned();
+        let omitted = counted(untold, "step");
+        cast.left_out = format!("{} The captions skip {omitted}.", cast.left_out).trim_start().to_owned();
     }
     Ok((cast, moments))
 }

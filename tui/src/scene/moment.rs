@@ -1,19 +1,21 @@
-//! A moment: one sentence, and what it changes in the picture. Brokers, readers, records and slots are indexes of the cast.
+//! Defines a moment, which is one step of the animation with its caption and its visual changes. Brokers, consumers, records and
+//! slots are identified by their indexes in the cast.
 
 use std::collections::BTreeSet;
 
 use tribunal::time::Instant;
+use tribunal::trace::narration::caption::{Badge, Caption, Outage};
 
-/// A record's way, in milliseconds of the picture; a breath before it, and a rest after it.
+/// The duration of a movement and of the pauses before and after it, in milliseconds of animation time.
 pub(super) const FLIGHT: i64 = 1_000;
 pub(super) const BREATH: i64 = 250;
 pub(super) const REST: i64 = 350;
-/// When the next record of a batch follows.
+/// The delay between consecutive records of a batch, in milliseconds.
 pub(super) const NEXT: i64 = 300;
-/// When a record that was cut from a log has fallen out.
+/// The time that a truncated record takes to fall out of its log, in milliseconds.
 pub(super) const FALLEN: i64 = 700;
 
-/// A box that links end at.
+/// The box of a client or a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Node {
     Shop,
@@ -21,7 +23,7 @@ pub(super) enum Node {
     Broker(usize),
 }
 
-/// A link, whichever way it is used.
+/// An undirected network link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Link(pub(super) Node, pub(super) Node);
 
@@ -31,25 +33,25 @@ impl Link {
     }
 }
 
-/// A place in the picture.
+/// A position in the drawing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Spot {
     Slot {
         broker: usize,
         slot: usize,
     },
-    /// A record's line in the list of a client.
+    /// A record's entry in a client's list.
     Line(Node, usize),
-    /// The note beside that line.
+    /// The badge next to a record's entry in a client's list.
     Note(Node, usize),
     Star(usize),
     Controller,
-    /// A box as a whole.
+    /// The center of a box.
     Whole(Node),
 }
 
 impl Spot {
-    /// The box whose links lead to it.
+    /// Returns the client or broker whose network links lead to this position.
     pub(super) fn node(self) -> Option<Node> {
         match self {
             Self::Slot { broker, .. } => Some(Node::Broker(broker)),
@@ -59,7 +61,7 @@ impl Spot {
     }
 }
 
-/// What is seen for a while.
+/// An element that is visible for a period of time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Seen {
     Record {
@@ -67,19 +69,19 @@ pub(super) enum Seen {
         slot: usize,
         record: usize,
     },
-    /// Where a record should be that no live log has.
+    /// A placeholder for an acknowledged record that is missing from a log.
     Hole {
         broker: usize,
         slot: usize,
         record: usize,
     },
-    /// A word above a slot.
+    /// A badge above a slot.
     Mark {
         broker: usize,
         slot: usize,
-        word: &'static str,
+        badge: Badge,
     },
-    /// A record in the list of a client.
+    /// A record in a client's list.
     Line {
         client: Node,
         record: usize,
@@ -88,17 +90,16 @@ pub(super) enum Seen {
     Note {
         client: Node,
         record: usize,
-        note: String,
+        badge: Badge,
     },
-    /// The line below the name of a client.
-    Status(Node, String),
-    /// With the word for it.
-    Down(Node, &'static str),
+    /// The badge below a client's name.
+    Status(Node, Badge),
+    Down(Node, Outage),
     Cut(Link),
     Leader(usize),
 }
 
-/// One thing is seen at a time for each of these.
+/// A part of the drawing that shows at most one element at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Subject {
     Slot(usize, usize),
@@ -129,12 +130,12 @@ impl Seen {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Flying {
     Record(usize),
-    /// What a leader answers about a record.
-    Answer(usize, &'static str),
+    /// The leader's acknowledgment of a record.
+    Answer(usize),
     Star,
 }
 
-/// What a moment does, so many milliseconds after its breath.
+/// A visual change. Each change has a delay in milliseconds, measured from the end of the moment's initial pause ([`BREATH`]).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Act {
     See(Seen, i64),
@@ -143,7 +144,7 @@ pub(super) enum Act {
         falls: bool,
         after: i64,
     },
-    /// What is lost falls before it arrives.
+    /// A movement. If `is_lost` is set, the item falls before it arrives.
     Fly {
         what: Flying,
         from: Spot,
@@ -186,22 +187,12 @@ pub(super) enum MomentKind {
     End,
 }
 
-/// A sentence that several actors and records can share: `b1 and b2 copy them.`
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Phrase {
-    /// For one actor, and for several.
-    pub(super) verb: [&'static str; 2],
-    /// What follows the verb. `{}` stands for the records.
-    pub(super) rest: String,
-}
-
 #[derive(Clone, Debug)]
 pub(super) struct Moment {
     pub(super) at: Instant,
     pub(super) kind: MomentKind,
-    /// Empty, and without a phrase: nobody needs to hear of it.
-    pub(super) say: String,
-    pub(super) phrase: Option<Phrase>,
+    /// The caption, or `None` if the moment changes the drawing without one.
+    pub(super) caption: Option<Caption>,
     pub(super) actors: BTreeSet<Node>,
     pub(super) records: BTreeSet<usize>,
     pub(super) acts: Vec<Act>,
@@ -209,10 +200,10 @@ pub(super) struct Moment {
 
 impl Moment {
     pub(super) fn is_silent(&self) -> bool {
-        self.say.is_empty() && self.phrase.is_none()
+        self.caption.is_none()
     }
 
-    /// When its last move begins.
+    /// Returns the delay before the moment's last movement starts.
     pub(super) fn last_move(&self) -> i64 {
         self.acts.iter().filter_map(|act| if let Act::Fly { after, .. } = act { Some(*after) } else { None }).max().unwrap_or(0)
     }

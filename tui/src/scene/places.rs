@@ -1,5 +1,5 @@
-//! Where everything stands, in units of the picture: a triangle of machines between the shop and the warehouse, so that any two have a
-//! straight link past the third. Machines never change places.
+//! Defines the layouts, in SVG user units. The brokers form a triangle between the producer and the consumers, so a straight link
+//! between any two brokers avoids the third. Brokers never change position.
 
 use serde::Serialize;
 
@@ -30,28 +30,28 @@ impl Area {
     }
 }
 
-/// An arrangement of the same places.
+/// The positions and sizes of the boxes in one layout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Places {
-    /// The shop stands above Kafka, and not beside it.
+    /// Whether the producer is above the cluster instead of next to it.
     pub(super) is_tall: bool,
-    /// Its letters are smaller.
+    /// Whether the layout uses smaller fonts.
     pub(super) is_small: bool,
-    /// The picture, without its sentence.
+    /// The size of the drawing, excluding the caption.
     pub(super) size: Point,
-    /// A record in a log, and in a client's list.
+    /// The sizes of a record in a log (`slot`) and in a client's list (`chip`).
     pub(super) slot: Point,
     pub(super) chip: Point,
     pub(super) kafka: Area,
     pub(super) controller: Area,
     shop: Area,
-    /// The first has the room of both if there is no second.
+    /// The areas of the consumers. A single consumer is centered in the space for both.
     readers: [Area; 2],
     has_two_readers: bool,
     brokers: [Area; 3],
 }
 
-/// The shop, Kafka and the readers beside each other.
+/// The layout with the producer, the cluster and the consumers side by side.
 const WIDE: Places = Places {
     is_tall: false,
     is_small: false,
@@ -66,7 +66,7 @@ const WIDE: Places = Places {
     brokers: [Area::new(284, 42, 290, 134), Area::new(640, 239, 290, 134), Area::new(284, 436, 290, 134)],
 };
 
-/// Below each other, for a phone.
+/// The vertical layout for a phone.
 const TALL: Places = Places {
     is_tall: true,
     is_small: true,
@@ -81,7 +81,7 @@ const TALL: Places = Places {
     brokers: [Area::new(7, 110, 162, 112), Area::new(106, 272, 162, 112), Area::new(205, 110, 162, 112)],
 };
 
-/// The same for one of two futures.
+/// The vertical layout for one of two compared runs.
 const HALF: Places = Places {
     is_small: false,
     size: (610, 532),
@@ -125,12 +125,12 @@ impl Places {
         }
     }
 
-    /// Whether a client's records stand beside its name, and not below it.
+    /// Returns whether a client's records are listed next to its name instead of below it.
     pub(super) fn is_flat(&self, client: Node) -> bool {
         self.is_tall && (client == Node::Shop || !self.has_two_readers)
     }
 
-    /// The middle of a place.
+    /// Returns the coordinates of a spot's center.
     pub(super) fn point(&self, spot: Spot) -> Point {
         let number = |index: usize| i64::try_from(index).unwrap_or(0);
         match spot {
@@ -159,7 +159,7 @@ impl Places {
         }
     }
 
-    /// The corners of the line from one box to another.
+    /// Returns the vertices of the line between two boxes.
     pub(super) fn link(&self, from: Node, to: Node) -> Vec<Point> {
         match (from, to) {
             (Node::Broker(_), Node::Broker(_)) => vec![edge(self.area(from), self.area(to)), edge(self.area(to), self.area(from))],
@@ -169,7 +169,7 @@ impl Places {
         }
     }
 
-    /// Where a cut of a link is marked: in the middle of its longest part.
+    /// Returns the position of a link's failure marker, which is the midpoint of the link's longest segment.
     pub(super) fn middle_of(&self, link: Link) -> Point {
         let way = self.link(link.0, link.1);
         let parts = way.iter().zip(way.iter().skip(1));
@@ -180,7 +180,7 @@ impl Places {
     fn link_from_above_or_below(&self, client: Node, machine: Area) -> Vec<Point> {
         let (area, middle) = (self.area(client), machine.middle().0);
         let Node::Reader(reader) = client else { return vec![(middle, area.y + area.height), (middle, machine.y)] };
-        // Past the machine below, and each reader on a line of its own.
+        // Route the link around the bottom broker, and give each consumer a separate line.
         let second = i64::from(reader > 0);
         let x = match () {
             () if (middle - self.size.0 / 2).abs() < 5 => middle - 30 + 60 * second,
@@ -201,7 +201,7 @@ impl Places {
         let is_shop = client == Node::Shop;
         let side = if is_shop { machine.x } else { machine.x + machine.width };
         if let (Node::Reader(reader), true) = (client, self.has_two_readers) {
-            // Between Kafka and the readers, so that it passes no other machine.
+            // Route the link between the cluster and the consumers so that it does not cross another broker.
             let (lane, end) = if reader == 0 { (area.x - 12, machine_y - 16) } else { (area.x - 24, machine_y + 16) };
             let lane = if machine_y > self.size.1 * 2 / 3 { 2 * area.x - 36 - lane } else { lane };
             if (area.y + 14..area.y + area.height - 14).contains(&end) {
@@ -218,11 +218,11 @@ impl Places {
     }
 }
 
-/// Where the line from the middle of an area to that of another one leaves it.
+/// Returns the point at which the line between the centers of two areas leaves the first area.
 fn edge(area: Area, towards: Area) -> Point {
     let ((x, y), (to_x, to_y)) = (area.middle(), towards.middle());
     let (across, down) = (to_x - x, to_y - y);
-    // The nearer of the two borders that it crosses, as a fraction of the way.
+    // Find the first border that the line crosses, as a fraction of the line's length.
     let (part, whole) = if area.width * down.abs() < area.height * across.abs() {
         (area.width / 2, across.abs())
     } else {

@@ -1,4 +1,4 @@
-//! Gives the moments their time in the picture. The result says what is seen from when until when, and nothing else is needed to draw it.
+//! Schedules the moments on the animation's timeline. The resulting plan gives the start and end time of every visible element.
 
 use std::collections::BTreeMap;
 
@@ -6,21 +6,21 @@ use tribunal::time::{Duration, Instant};
 
 use super::moment::{Act, BREATH, FLIGHT, Flying, Link, Moment, MomentKind, Node, REST, Seen, Spot, Subject};
 
-/// How long a sentence stays at least, in milliseconds: a pause, and so much for each letter.
+/// A caption is shown for at least `PAUSE` milliseconds plus `LETTER` milliseconds per character.
 const PAUSE: i64 = 500;
 const LETTER: i64 = 50;
-/// Faults and elections of two futures that are so near in time are the same.
+/// The largest time difference at which faults or elections in two compared runs are treated as the same step.
 const SAME: Duration = Duration::from_millis(100);
-/// What is never hidden.
+/// The end time of an element that is never hidden.
 const ALWAYS: i64 = i64::MAX;
 
-/// Something is seen from one time until another.
+/// An element and the interval during which it is visible.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) seen: Seen,
     pub(super) from: i64,
     pub(super) until: i64,
-    /// It falls out of its log in the end.
+    /// Whether the record falls out of its log at the end of the interval.
     pub(super) falls: bool,
 }
 
@@ -43,10 +43,10 @@ pub(super) struct Flight {
 pub(super) struct Sentence {
     pub(super) text: String,
     pub(super) from: i64,
-    /// From here on it only waits for another future.
+    /// The time at which this step is complete. From then on, the step only waits for the other run in a comparison.
     pub(super) rests: i64,
     pub(super) until: i64,
-    /// When it happened in the run.
+    /// The simulated time of the step.
     pub(super) at: Instant,
     pub(super) word: &'static str,
 }
@@ -57,7 +57,7 @@ pub(super) struct Plan {
     pub(super) flights: Vec<Flight>,
     pub(super) sentences: Vec<Sentence>,
     pub(super) length: i64,
-    /// The span that is seen of each subject at the end.
+    /// The index of the span that each subject shows at the current end of the plan.
     open: BTreeMap<Subject, usize>,
 }
 
@@ -68,7 +68,7 @@ impl Plan {
         plan
     }
 
-    /// Plans of equal length, in which the same moment of both begins at the same time.
+    /// Returns two plans of equal length in which corresponding moments start at the same time.
     pub(super) fn together(mut one: &[Moment], mut other: &[Moment]) -> [Self; 2] {
         let mut plans = [Self::default(), Self::default()];
         loop {
@@ -101,8 +101,8 @@ impl Plan {
     }
 
     fn add(&mut self, moment: &Moment) {
-        // What is so before the first sentence is there from the first frame on.
-        let is_given = self.length == 0 && moment.say.is_empty();
+        // Elements that are added before the first caption are visible from the first frame.
+        let is_given = self.length == 0 && moment.is_silent();
         let at = |after: i64, length: i64| if is_given { -1 } else { length + BREATH + after };
         for act in &moment.acts {
             match *act {
@@ -113,30 +113,21 @@ impl Plan {
                 }
             }
         }
-        if moment.say.is_empty() {
-            return;
-        }
-        let letters = i64::try_from(moment.say.chars().count()).unwrap_or(0);
+        let Some(text) = moment.caption.as_ref().map(ToString::to_string) else { return };
+        let letters = i64::try_from(text.chars().count()).unwrap_or(0);
         let from = self.length;
         self.length += (PAUSE + LETTER * letters).max(BREATH + moment.last_move() + FLIGHT + REST);
         let word = match moment.kind {
-            MomentKind::Cut => "cut",
+            MomentKind::Cut => "network",
             MomentKind::Crash => "down",
             MomentKind::Elect => "leader",
-            MomentKind::Return => "back",
+            MomentKind::Return => "up",
             _ => "",
         };
-        self.sentences.push(Sentence {
-            text: moment.say.clone(),
-            from,
-            rests: self.length,
-            until: self.length,
-            at: moment.at,
-            word,
-        });
+        self.sentences.push(Sentence { text, from, rests: self.length, until: self.length, at: moment.at, word });
     }
 
-    /// Of one subject one thing is seen at a time.
+    /// Shows an element, replacing any element with the same subject.
     fn see(&mut self, seen: Seen, at: i64) {
         let subject = seen.subject();
         if self.open.get(&subject).and_then(|index| self.spans.get(*index)).is_some_and(|span| span.seen == seen) {
@@ -165,7 +156,7 @@ impl Plan {
         self.seen(Subject::Leader, time) == Some(&Seen::Leader(broker))
     }
 
-    /// Clients and followers talk to the leader.
+    /// Returns whether one end of a link is the leader. Clients and followers send their requests only to the leader.
     pub(super) fn is_used(&self, link: Link, time: i64) -> bool {
         [link.0, link.1].into_iter().any(|end| matches!(end, Node::Broker(broker) if self.leads(broker, time)))
     }
@@ -178,7 +169,7 @@ impl Plan {
         !self.is_cut(link, time) && !self.is_down(link.0, time) && !self.is_down(link.1, time)
     }
 
-    /// From when until when something holds.
+    /// Returns the intervals during which `holds` is true.
     pub(super) fn times(&self, holds: impl Fn(i64) -> bool) -> Vec<(i64, i64)> {
         let turns = self.turns();
         let mut times: Vec<(i64, i64)> = Vec::new();
@@ -192,7 +183,7 @@ impl Plan {
         times
     }
 
-    /// All times at which something is seen or hidden, in order.
+    /// Returns the sorted times at which any element appears or disappears.
     pub(super) fn turns(&self) -> Vec<i64> {
         let times = self.spans.iter().flat_map(|span| [span.from, span.until]).filter(|time| (0..self.length).contains(time));
         let mut turns: Vec<i64> = times.chain([0]).collect();
@@ -209,5 +200,5 @@ fn is_same(one: &Moment, other: &Moment) -> bool {
         MomentKind::Cut | MomentKind::Crash | MomentKind::Elect | MomentKind::Return => apart <= SAME,
         _ => apart == Duration::ZERO,
     };
-    one.kind == other.kind && is_near && !one.say.is_empty() && !other.say.is_empty()
+    one.kind == other.kind && is_near && !one.is_silent() && !other.is_silent()
 }

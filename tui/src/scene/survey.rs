@@ -1,4 +1,4 @@
-//! What became of every record of a run, and so which of them a picture follows.
+//! Collects the history of every record in a run and chooses the record that an animation follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,11 +6,12 @@ use bytes::Bytes;
 use tribunal::event::{ClientFact, Event, Fact, FaultFact, GroupId, LogFact, TruncationReason};
 use tribunal::ids::{Digest, Offset, ProcessId, ProducerId, SendId, TopicPartition};
 use tribunal::time::{Duration, Instant};
+use tribunal::trace::narration::caption::Deletion;
 
-/// A record that waits longer, for its answer or its reader, is worth a picture.
+/// The delay at which a slow acknowledgment or a slow consumer becomes worth showing.
 pub(super) const LONG: Duration = Duration::from_millis(250);
 
-/// Events name a record by its key and value, so records that are equal in both are one here.
+/// Events identify a record by a digest of its key and value, so records with the same key and value count as one record.
 pub(super) type RecordKey = (TopicPartition, Digest);
 
 #[derive(Clone, Debug)]
@@ -20,17 +21,17 @@ pub(super) struct Life {
     pub(super) send: SendId,
     pub(super) key: Option<Bytes>,
     pub(super) sent: Instant,
-    /// How often an application has sent this key and value.
+    /// The number of times that an application sent this key and value.
     pub(super) sends: usize,
     answered: Option<Instant>,
     is_refused: bool,
-    /// Where leaders have put it, in that order, and the idempotent producer that it came from.
+    /// Each append of the record by a leader, in order, with the offset and the ID of the idempotent producer.
     pub(super) stored: Vec<(ProcessId, Offset, Option<ProducerId>)>,
-    /// The logs that have it at the end, or had it until retention or the cleaner took it.
+    /// The logs that contain the record at the end of the run, or that contained it until it was deleted intentionally.
     holders: BTreeSet<(ProcessId, Offset)>,
     is_expired: bool,
     pub(super) readers: Vec<ProcessId>,
-    /// Who has processed it, and when.
+    /// The consumer and the time for each occasion on which the record was processed.
     handled: Vec<(ProcessId, Instant)>,
 }
 
@@ -39,23 +40,23 @@ struct Transaction {
     partition: TopicPartition,
     producer: ProducerId,
     first: Offset,
-    /// Its marker, and whether that commits it.
+    /// The offset of the transaction marker, and whether the marker is a commit marker.
     end: Option<(Offset, bool)>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Survey {
-    /// In the order in which they were sent.
+    /// The history of each record, in the order in which the records were sent.
     pub(super) lives: Vec<Life>,
     index: BTreeMap<RecordKey, usize>,
-    /// The records in each log.
+    /// The contents of each replica's log, as indexes into `lives`.
     logs: BTreeMap<(ProcessId, TopicPartition), BTreeMap<Offset, usize>>,
     transactions: Vec<Transaction>,
     pub(super) groups: BTreeMap<ProcessId, GroupId>,
     /// The consumers that report when they have processed a record.
     pub(super) workers: BTreeSet<ProcessId>,
     committed: BTreeMap<(GroupId, TopicPartition), Offset>,
-    /// Who polls which partition, in the order of their first polls.
+    /// Each partition and consumer that polls it, ordered by the time of the first poll.
     pub(super) polls: Vec<(TopicPartition, ProcessId)>,
     first_fault: Option<Instant>,
 }
@@ -173,12 +174,13 @@ impl Survey {
         })
     }
 
-    /// `None`: the record at this offset is in no transaction. Else whether that is committed, if it ends.
+    /// Returns `None` if the record at `offset` is not part of a transaction. Otherwise, the inner value is whether the transaction
+    /// commits, or `None` if the transaction never ends.
     pub(super) fn transaction(&self, life: &Life, offset: Offset) -> Option<Option<bool>> {
         self.transaction_at(life, offset).map(|transaction| transaction.end.map(|(_, is_committed)| is_committed))
     }
 
-    /// The offset of the marker that ends the transaction of a record.
+    /// Returns the offset of the marker that ends a record's transaction.
     pub(super) fn marker(&self, life: &Life, offset: Offset) -> Option<Offset> {
         Some(self.transaction_at(life, offset)?.end?.0)
     }
@@ -187,14 +189,15 @@ impl Survey {
         !life.stored.is_empty() && life.stored.iter().all(|(_, offset, _)| self.transaction(life, *offset) == Some(Some(false)))
     }
 
-    /// Those who have processed a record in the group of a reader, once for each time.
+    /// Returns the members of `reader`'s consumer group that processed a record. A member is repeated if it processed the record
+    /// more than once.
     pub(super) fn handlers(&self, life: &Life, reader: ProcessId) -> Vec<ProcessId> {
         let group = self.groups.get(&reader);
         let is_fellow = |other: &ProcessId| *other == reader || (group.is_some() && self.groups.get(other) == group);
         life.handled.iter().map(|(by, _)| *by).filter(is_fellow).collect()
     }
 
-    /// Whether a reader has got a record, and its group has committed past it without the work.
+    /// Returns whether a consumer read a record and its group then committed a later offset without processing the record.
     pub(super) fn is_skipped(&self, life: &Life, reader: ProcessId) -> bool {
         let committed = self.groups.get(&reader).and_then(|group| self.committed.get(&(group.clone(), life.id.0)));
         let is_passed = committed.is_some_and(|committed| life.stored.iter().all(|(_, offset, _)| offset < committed));
@@ -205,8 +208,12 @@ impl Survey {
         life.sends == 1 && self.handlers(life, reader).len() > 1
     }
 
-    /// The record with most to tell: the first of the gravest kind, else the one that waits longest, else the one next to the first
-    /// fault, else the second, so that the first can show what is usual.
+    /// Returns the most notable record, in this order of preference:
+    ///
+    /// 1. the first record with the most serious kind of problem;
+    /// 2. the record with the longest delay;
+    /// 3. the record sent just after the first fault, or the last record if none is sent after that fault;
+    /// 4. the second record of a partition, so that the first record can show the normal case.
     pub(super) fn notable(&self, is_wanted: impl Fn(TopicPartition) -> bool) -> Option<&Life> {
         let lives = || self.lives.iter().filter(|life| is_wanted(life.id.0));
         let kinds: [&dyn Fn(&Life) -> bool; 7] = [
@@ -246,27 +253,27 @@ impl Life {
         }
     }
 
-    /// From its send until it is answered, and processed if anybody does so.
+    /// Returns the time from the send until the record is acknowledged or first processed, whichever is later.
     fn wait(&self) -> Duration {
         self.answered.max(self.handled.first().map(|(_, at)| *at)).map_or(Duration::ZERO, |at| at.since(self.sent))
     }
 }
 
-/// Records leave a log.
+/// The removal of records from a log.
 pub(super) struct Removal {
     pub(super) partition: TopicPartition,
     pub(super) how: Removed,
 }
 
 pub(super) enum Removed {
-    /// From this offset on.
+    /// The log is truncated to this offset.
     Truncated(Offset, TruncationReason),
-    /// From this offset on, with the disk or a part of it.
+    /// The records from this offset onward are lost with all or part of the disk.
     Destroyed(Offset),
-    /// Below this offset.
+    /// The log start offset advances to this offset.
     Expired(Offset),
     Compacted(Vec<Offset>),
-    /// The whole log: its topic is deleted, or the partition has moved to another broker.
+    /// The whole log is deleted because the topic was deleted or the replica was reassigned to another broker.
     Dropped,
 }
 
@@ -286,12 +293,22 @@ impl Removal {
         Some(Self { partition, how })
     }
 
-    /// Whether the settings of the topic or an operator ask for it: then nothing is lost.
+    /// Returns whether the topic's configuration or an operator requested the removal, in which case it is not data loss.
     pub(super) fn is_intended(&self) -> bool {
-        matches!(self.how, Removed::Expired(_) | Removed::Compacted(_) | Removed::Dropped)
+        self.deletion().is_some()
     }
 
-    /// Takes the records out of a log.
+    /// Returns the reason for an intended removal, or `None` for a truncation or a disk failure.
+    pub(super) fn deletion(&self) -> Option<Deletion> {
+        match self.how {
+            Removed::Expired(_) => Some(Deletion::Retention),
+            Removed::Compacted(_) => Some(Deletion::Compaction),
+            Removed::Dropped => Some(Deletion::WholeLog),
+            Removed::Truncated(..) | Removed::Destroyed(_) => None,
+        }
+    }
+
+    /// Removes the affected records from `log` and returns them.
     pub(super) fn take(&self, log: &mut BTreeMap<Offset, usize>) -> BTreeMap<Offset, usize> {
         match &self.how {
             Removed::Truncated(from, _) | Removed::Destroyed(from) => log.split_off(from),

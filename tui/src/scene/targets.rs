@@ -1,20 +1,20 @@
-//! What a reader can click in a picture and when, and the picture in words for who does not see it. Both come from its plan.
+//! Derives the clickable areas of an animation from its plan, along with a text description for screen readers.
 
 use serde::Serialize;
 
-use super::cast::{Cast, listed};
+use super::cast::Cast;
 use super::moment::{Link, Node, Seen, Spot, Subject};
 use super::places::{Area, Places, Point};
 use super::plan::Plan;
 
-/// A part of a picture that does something.
+/// A clickable area of the animation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SceneTarget {
-    /// What it does, for a button.
+    /// The action that a click performs, for use as a button label.
     pub label: String,
     #[serde(flatten)]
     pub kind: TargetKind,
-    /// When it is there, in milliseconds of the picture: from, until.
+    /// The intervals during which the area is clickable, as start and end times in milliseconds of animation time.
     pub times: Vec<(i64, i64)>,
 }
 
@@ -25,13 +25,14 @@ pub enum TargetKind {
         name: String,
         area: Area,
     },
-    /// `ends`: by the names of the scenario.
+    /// A network link. `ends` holds the names of the two processes in the scenario.
     Link {
         ends: [String; 2],
         way: Vec<Point>,
         middle: Point,
     },
-    /// `record`: its place among those of the picture, from 0. `is_first`: the one of its copies that keys stop at.
+    /// A record. `record` is its 0-based index in the animation, and `is_first` marks the one occurrence of the record that can
+    /// receive keyboard focus.
     Record {
         record: usize,
         area: Area,
@@ -39,13 +40,13 @@ pub enum TargetKind {
     },
 }
 
-/// Later ones lie above earlier ones.
+/// Returns the clickable areas. Later areas are stacked on top of earlier areas.
 pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTarget> {
     let mut targets = Vec::new();
     for link in links(cast) {
         let way = places.link(link.0, link.1);
         targets.push(SceneTarget {
-            label: format!("Cut the link between {} and {}", cast.name(link.0), cast.name(link.1)),
+            label: format!("Cut the link between {} and {}", cast.actor(link.0), cast.actor(link.1)),
             kind: TargetKind::Link { ends: [cast.id(link.0), cast.id(link.1)], middle: places.middle_of(link), way },
             times: plan.times(|time| plan.is_used(link, time) && plan.works(link, time)),
         });
@@ -53,7 +54,7 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
     for broker in 0..cast.brokers.len() {
         let (node, area) = (Node::Broker(broker), places.broker(broker));
         targets.push(SceneTarget {
-            label: format!("Crash {}", cast.name(node)),
+            label: format!("Crash {}", cast.actor(node)),
             kind: TargetKind::Machine { name: cast.id(node), area },
             times: plan.times(|time| !plan.is_down(node, time)),
         });
@@ -68,7 +69,7 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
         };
         let is_first = matches!(spot, Spot::Line(Node::Shop, _));
         targets.push(SceneTarget {
-            label: format!("Follow {}", cast.words([record])),
+            label: format!("Follow {}", cast.describe([record])),
             kind: TargetKind::Record { record, area: Area::around(places.point(spot), size), is_first },
             times: vec![(span.from, span.until.min(plan.length + 1))],
         });
@@ -77,14 +78,14 @@ pub(super) fn targets(places: &Places, plan: &Plan, cast: &Cast) -> Vec<SceneTar
     targets
 }
 
-/// The links that are in use while one of their ends leads.
+/// Returns every link that carries traffic when one of its ends is the leader.
 pub(super) fn links(cast: &Cast) -> Vec<Link> {
     let brokers = || cast.replicas.iter().copied().map(Node::Broker);
     let nodes = [Node::Shop].into_iter().chain((0..cast.readers.len()).map(Node::Reader)).chain(brokers());
     nodes.flat_map(|one| brokers().filter(move |other| one < *other).map(move |other| Link(one, other))).collect()
 }
 
-/// `b1 leads and has Alice’s order. b2 has Alice’s order. b3 is down and has Alice’s and Bob’s orders.`
+/// Describes the brokers at the given time, for example `b1 is the leader and has Alice’s order. b2 has Alice’s order.`
 pub(super) fn described(plan: &Plan, cast: &Cast, time: i64) -> String {
     let machine = |broker: usize| {
         let node = Node::Broker(broker);
@@ -93,9 +94,13 @@ pub(super) fn described(plan: &Plan, cast: &Cast, time: i64) -> String {
             _ => None,
         };
         let records: Vec<usize> = (0..cast.offsets.len()).filter_map(has).collect();
-        let state = if plan.is_down(node, time) { Some("is down") } else { plan.leads(broker, time).then_some("leads") };
-        let has = format!("has {}", if records.is_empty() { "none of the records".to_owned() } else { cast.words(records) });
-        format!("{} {}.", cast.name(node), listed(&state.map(str::to_owned).into_iter().chain([has]).collect::<Vec<_>>()))
+        let state = match () {
+            () if plan.is_down(node, time) => "is down and ",
+            () if plan.leads(broker, time) => "is the leader and ",
+            () => "",
+        };
+        let held = if records.is_empty() { "none of the records".to_owned() } else { cast.describe(records).to_string() };
+        format!("{} {state}has {held}.", cast.actor(node))
     };
     (0..cast.brokers.len()).map(machine).collect::<Vec<_>>().join(" ")
 }

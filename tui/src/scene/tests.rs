@@ -1,4 +1,4 @@
-//! What the pictures of the lessons say.
+//! Tests the captions of the lessons' animations.
 
 use tribunal::Scenario;
 use tribunal::scenario::LESSONS;
@@ -27,20 +27,20 @@ fn the_picture_tells_what_became_of_an_order() {
     assert_eq!(
         said(&lost),
         [
-            "A shop sends Alice’s order to b3. b1 and b2 copy it.",
-            "The network breaks: b3 is alone.",
+            "A shop sends Alice’s order to b3. b1 and b2 replicate it.",
+            "A network partition isolates b3.",
             "The shop sends Bob’s order to b3.",
-            "b3 answers “stored”. But it has the only copy.",
-            "b3 crashes, with the only copy.",
-            "b1 becomes the leader. It never got Bob’s order.",
-            "b3 comes back. It still has Bob’s order.",
-            "But it must match the new leader: it deletes Bob’s order.",
-            "Bob’s order is lost. The shop was told “stored”.",
+            "b3 acknowledges Bob’s order, but no follower has it.",
+            "b3 crashes, and no other broker has Bob’s order.",
+            "b1 becomes the leader but never replicated Bob’s order.",
+            "b3 restarts and still has Bob’s order.",
+            "b3 truncates its log to match the new leader, deleting Bob’s order.",
+            "Bob’s order is lost, even though it was acknowledged.",
         ]
     );
     assert_eq!(
         lost.sentences.get(5).map(|elected| elected.state.as_str()),
-        Some("b1 leads and has Alice’s order. b2 has Alice’s order. b3 is down and has Alice’s and Bob’s orders.")
+        Some("b1 is the leader and has Alice’s order. b2 has Alice’s order. b3 is down and has Alice’s and Bob’s orders.")
     );
     assert!(lost.left_out.is_empty() && lost.svg.len() < 100_000 && !lost.svg.contains("<script"), "{} bytes", lost.svg.len());
 }
@@ -49,7 +49,7 @@ fn the_picture_tells_what_became_of_an_order() {
 fn a_record_is_called_lost_or_safe_only_if_it_is() {
     let end = |name| said(&scene(&lesson(name), Wanted::Any)).pop().unwrap_or_default().to_owned();
     assert!(!end("k12").contains("lost"), "its topic was deleted: {}", end("k12"));
-    assert_eq!(end("t1"), "Bob’s order is stored, but its transaction is still open.");
+    assert_eq!(end("t1"), "Bob’s order is in the log, but its transaction is still open.");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn keys_of_users_stay_text() {
 #[test]
 fn a_large_run_shows_the_topic_that_is_asked_for_and_says_so() {
     let run = lesson("01-one-log");
-    assert!(scene(&run, Wanted::Topic("payments")).left_out.starts_with("The run is larger. This is payments-"));
+    assert!(scene(&run, Wanted::Topic("payments")).left_out.starts_with("The animation shows only part of the run (payments-"));
     assert_eq!(Focus::of(&run, Wanted::Topic("nothing")), Err(NoScene::NoRecord));
 }
 

@@ -10,10 +10,12 @@
 //! | [`line`](mod@line) | the base sentence with its time, process, step and cause | `run --long`, `explain`, `diff` |
 //! | [`timeline`] | `truncates offset 1 of orders-0 to match the new leader` | `run` |
 //! | [`story`] | a few sentences about an event, its causes and the next key event | the terminal UI |
+//! | [`caption`] | `b1 and b2 replicate Bob’s order.` | the animation |
 //! | [`life`] | the history of one record | `--follow` |
 //!
 //! All plurals come from [`counted`].
 
+pub mod caption;
 pub mod label;
 pub mod life;
 pub mod line;

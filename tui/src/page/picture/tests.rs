@@ -19,13 +19,13 @@ fn end(address: &str) -> String {
 
 #[test]
 fn what_a_reader_strikes_and_switches_changes_the_end() {
-    assert_eq!(end("picture"), "Bob’s order is lost. The shop was told “stored”.");
-    assert_eq!(end("picture?acks=all"), "Bob’s order is safe, on 3 machines.");
+    assert_eq!(end("picture"), "Bob’s order is lost, even though it was acknowledged.");
+    assert_eq!(end("picture?acks=all"), "Bob’s order is safe on 3 brokers.");
     // The leader is down or unreachable before Bob orders, so the shop receives no premature acknowledgment.
-    assert_eq!(end("picture?crash=b3@1.1s"), "Bob’s order is safe, on 3 machines.");
-    assert_eq!(end("picture?cut=p1,b3@1.1s"), "Bob’s order is safe, on 3 machines.");
-    assert_eq!(end("picture?crash=b1@1.1s"), "Bob’s order is lost. The shop was told “stored”.");
-    assert_eq!(end("picture?follow=1"), "Alice’s order is safe, on 3 machines.");
+    assert_eq!(end("picture?crash=b3@1.1s"), "Bob’s order is safe on 3 brokers.");
+    assert_eq!(end("picture?cut=p1,b3@1.1s"), "Bob’s order is safe on 3 brokers.");
+    assert_eq!(end("picture?crash=b1@1.1s"), "Bob’s order is lost, even though it was acknowledged.");
+    assert_eq!(end("picture?follow=1"), "Alice’s order is safe on 3 brokers.");
     let one = picture("picture?copies=1");
     let machines = one.futures[0].targets.iter().filter(|target| matches!(target.kind, TargetKind::Machine { .. }));
     assert_eq!(machines.count(), 3, "the machines stay where they are");
@@ -45,7 +45,7 @@ fn both_futures_have_one_clock() {
 
 #[test]
 fn a_lesson_has_the_futures_of_its_rules() {
-    assert_eq!(end("picture/09-slow-poll?rule=2"), "Alice’s order is safe, on 3 machines.");
+    assert_eq!(end("picture/09-slow-poll?rule=2"), "Alice’s order is safe on 3 brokers.");
 }
 
 #[test]
@@ -69,5 +69,5 @@ fn a_sentence_leads_to_its_moment_on_the_screen() {
 #[test]
 fn the_page_has_its_first_picture() {
     let html = with_first_picture(include_str!("../../../page/index.html"));
-    assert!(html.contains("<li>Bob’s order is lost.") && html.contains("@keyframes") && !html.contains("<!-- first"));
+    assert!(html.contains("<li>Bob’s order is lost,") && html.contains("@keyframes") && !html.contains("<!-- first"));
 }

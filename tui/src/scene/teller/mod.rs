@@ -1,6 +1,7 @@
-//! Reads the events of a run in order, and tells them as moments.
+//! Converts the events of a run into moments. The teller only builds and inspects [`Caption`] values and never depends on their
+//! wording.
 //!
-//! Invariant: a moment keeps what was so when its event was read. What it does to the picture is drawn later.
+//! Invariant: a moment captures the state at the time of its event, even though its visual changes are drawn later.
 
 mod cluster;
 mod edit;
@@ -13,15 +14,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use tribunal::event::{Event, Fact};
 use tribunal::ids::{Offset, ProcessId};
 use tribunal::time::{Duration, Instant};
+use tribunal::trace::narration::caption::{Action, Actor, Badge, Caption, Deletion};
 
 use super::cast::Cast;
-use super::moment::{Act, Link, Moment, MomentKind, NEXT, Node, Phrase, Seen, Spot};
+use super::moment::{Act, Link, Moment, MomentKind, NEXT, Node, Seen, Spot};
 use super::survey::Survey;
 
-/// What the producer knows of a record.
+/// The producer's view of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SendState {
-    /// `has_failed`: a try that came to nothing is told already.
+    /// The send is still pending. `has_failed` is set once a failed attempt has been shown.
     Open {
         has_failed: bool,
     },
@@ -32,24 +34,25 @@ enum SendState {
 struct Teller<'a> {
     cast: &'a Cast,
     survey: &'a Survey,
-    /// The time of the event that is read.
+    /// The time of the current event.
     now: Instant,
-    /// The records of the cast in each log, also of brokers that the picture has no room for.
+    /// The animated records in each broker's log, including the logs of brokers that are not shown.
     logs: BTreeMap<ProcessId, BTreeMap<Offset, usize>>,
-    /// Which broker has had which record at any time.
+    /// The records that each broker has held at any time.
     had: BTreeSet<(ProcessId, usize)>,
     dead: BTreeSet<ProcessId>,
     stalled: BTreeSet<ProcessId>,
     cut: BTreeSet<Link>,
     leader: Option<ProcessId>,
     sends: BTreeMap<usize, SendState>,
-    /// Where each record was put first.
+    /// The offset at which each record was first appended.
     stored: BTreeMap<usize, Offset>,
-    /// The records whose last removal was intended, with the words for its reason.
-    expired: BTreeMap<usize, &'static str>,
+    /// The records whose most recent removal was intentional, with the reason for the removal.
+    expired: BTreeMap<usize, Deletion>,
     /// The offsets of records in transactions that have not ended.
     undecided: BTreeSet<Offset>,
-    /// How often each reader has read and processed each record, and up to where it has committed.
+    /// The number of times that each consumer has read each record. The next two fields hold the processing counts and each
+    /// consumer's committed offset.
     read: BTreeMap<(usize, usize), usize>,
     handled: BTreeMap<(usize, usize), usize>,
     committed: BTreeMap<usize, Offset>,
@@ -57,7 +60,7 @@ struct Teller<'a> {
     told: Vec<Moment>,
 }
 
-/// The moments of a run, and how many sentences were left out.
+/// Returns the moments of a run and the number of captions that were dropped.
 pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Moment>, usize) {
     let mut teller = Teller {
         cast,
@@ -80,7 +83,7 @@ pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Mo
         told: Vec::new(),
     };
     let clients = [Node::Shop].into_iter().chain((0..cast.readers.len()).map(Node::Reader));
-    teller.say(MomentKind::Other, String::new(), clients.map(|client| Act::See(role(client), 0)).collect());
+    teller.show(clients.map(|client| Act::See(role(client), 0)).collect());
     for event in events {
         teller.now = event.at;
         match &event.fact {
@@ -100,50 +103,73 @@ pub(super) fn moments(events: &[Event], survey: &Survey, cast: &Cast) -> (Vec<Mo
 }
 
 impl Teller<'_> {
-    fn say(&mut self, kind: MomentKind, say: String, acts: Vec<Act>) {
-        self.say_of(kind, [], say, acts);
+    /// Adds a moment that changes the animation without a caption.
+    fn show(&mut self, acts: Vec<Act>) {
+        let (actors, records) = (BTreeSet::new(), BTreeSet::new());
+        self.told.push(Moment { at: self.now, kind: MomentKind::Other, caption: None, actors, records, acts });
     }
 
-    fn say_of(&mut self, kind: MomentKind, records: impl IntoIterator<Item = usize>, say: String, acts: Vec<Act>) {
+    fn say(&mut self, kind: MomentKind, caption: Caption, acts: Vec<Act>) {
+        self.say_of(kind, [], caption, acts);
+    }
+
+    fn say_of(&mut self, kind: MomentKind, records: impl IntoIterator<Item = usize>, caption: Caption, acts: Vec<Act>) {
         let records = records.into_iter().collect();
-        self.told.push(Moment { at: self.now, kind, say, phrase: None, actors: BTreeSet::new(), records, acts });
+        self.told.push(Moment { at: self.now, kind, caption: Some(caption), actors: BTreeSet::new(), records, acts });
     }
 
-    /// Tells that somebody does something with a record. It joins the moment before, if one true sentence can say both.
-    fn tell(&mut self, kind: MomentKind, actor: Node, records: &[usize], phrase: Phrase, acts: Vec<Act>) {
-        let (actors, records) = (BTreeSet::from([actor]), records.iter().copied().collect());
-        let last = self.told.last_mut().filter(|last| last.phrase.as_ref() == Some(&phrase));
-        match last.filter(|last| last.actors == actors || last.records == records) {
-            Some(last) => {
-                // Of a batch each record is seen, not only the one on top.
-                let after = if last.records == records { 0 } else { NEXT };
-                last.acts.extend(acts.into_iter().map(|act| act.later(after)));
-                last.actors.extend(actors);
-                last.records.extend(records);
-            }
-            None => self.told.push(Moment { at: self.now, kind, say: String::new(), phrase: Some(phrase), actors, records, acts }),
+    /// Adds a moment with a [`Caption::Shared`]. If the previous moment has the same action and either the same actor or the same
+    /// records, the two moments are merged.
+    fn tell(&mut self, kind: MomentKind, actor: Node, records: &[usize], action: Action, acts: Vec<Act>) {
+        let mut moment = Moment {
+            at: self.now,
+            kind,
+            caption: None,
+            actors: BTreeSet::from([actor]),
+            records: records.iter().copied().collect(),
+            acts,
+        };
+        let can_merge = |last: &mut Moment| {
+            matches!(last.caption, Some(Caption::Shared { action: previous, .. }) if previous == action)
+                && (last.actors == moment.actors || last.records == moment.records)
+        };
+        if let Some(mut last) = self.told.pop_if(can_merge) {
+            // Stagger the records of a batch so that they do not cover each other.
+            let after = if last.records == moment.records { 0 } else { NEXT };
+            last.acts.extend(moment.acts.into_iter().map(|act| act.later(after)));
+            last.actors.extend(moment.actors);
+            last.records.extend(moment.records);
+            moment = last;
         }
+        let actors = moment.actors.iter().map(|actor| self.cast.actor(*actor)).collect();
+        moment.caption = Some(Caption::Shared { actors, action, records: self.cast.describe(moment.records.iter().copied()) });
+        self.told.push(moment);
     }
 
-    fn name(&self, process: ProcessId) -> String {
-        self.cast.node(process).map_or_else(|| self.cast.names.process(process).into_owned(), |node| self.cast.name(node))
+    fn last_caption(&self) -> Option<&Caption> {
+        self.told.last()?.caption.as_ref()
+    }
+
+    fn actor(&self, process: ProcessId) -> Actor {
+        let offscreen = || Actor::Named(self.cast.names.process(process).into_owned());
+        self.cast.node(process).map_or_else(offscreen, |node| self.cast.actor(node))
     }
 
     fn has(&self, broker: ProcessId, record: usize) -> bool {
         self.logs.get(&broker).is_some_and(|log| log.values().any(|known| *known == record))
     }
 
-    /// The number of live brokers that have a record.
+    /// Returns the number of running brokers that have a record.
     fn owners(&self, record: usize) -> usize {
         self.logs.keys().filter(|broker| !self.dead.contains(broker) && self.has(**broker, record)).count()
     }
 
-    /// The slot of an offset, or its machine if that has no slot for it.
+    /// Returns the slot for an offset, or the broker's box if the offset has no slot.
     fn spot(&self, broker: usize, offset: Offset) -> Spot {
         self.cast.slot(offset).map_or(Spot::Whole(Node::Broker(broker)), |slot| Spot::Slot { broker, slot })
     }
 
-    /// A hole where a record should be, unless another record of the picture stands there.
+    /// Returns a placeholder for a missing record, unless another animated record occupies its slot.
     fn hole(&self, process: ProcessId, record: usize) -> Option<Seen> {
         let offset =
             self.stored.get(&record).filter(|offset| !self.logs.get(&process).is_some_and(|log| log.contains_key(offset)))?;
@@ -156,19 +182,14 @@ impl Teller<'_> {
 }
 
 fn role(client: Node) -> Seen {
-    Seen::Status(client, if client == Node::Shop { "producer" } else { "consumer" }.to_owned())
+    Seen::Status(client, if client == Node::Shop { Badge::Producer } else { Badge::Consumer })
 }
 
-fn note(client: Node, record: usize, note: &str, after: i64) -> Act {
-    Act::See(Seen::Note { client, record, note: note.to_owned() }, after)
+fn note(client: Node, record: usize, badge: Badge, after: i64) -> Act {
+    Act::See(Seen::Note { client, record, badge }, after)
 }
 
-fn phrase(one: &'static str, several: &'static str, rest: impl Into<String>) -> Phrase {
-    Phrase { verb: [one, several], rest: rest.into() }
-}
-
-/// `3.2 s`
-fn seconds(time: Duration) -> String {
-    let tenths = (time.as_millis() + 50) / 100;
-    format!("{}.{} s", tenths / 10, tenths % 10)
+/// Rounds a duration to the nearest 100 ms, which is the precision of a caption, so that nearly equal delays can share a caption.
+fn rounded(time: Duration) -> Duration {
+    Duration::from_millis((time.as_millis() + 50) / 100 * 100)
 }

@@ -1,13 +1,14 @@
-//! What consumers do with the records: read, process, commit, and lose their partition.
+//! Creates the moments in which consumers read and process records, commit offsets and leave their group.
 
 use tribunal::event::{ClientFact, PollFacts, PositionReason};
 use tribunal::ids::Offset;
 use tribunal::time::Duration;
+use tribunal::trace::narration::caption::{Action, Badge, Caption, CommitOrder};
 
-use super::{Teller, note, phrase, role, seconds};
+use super::{Teller, note, role, rounded};
 use crate::scene::moment::{Act, FLIGHT, Flying, MomentKind, NEXT, Node, Seen, Spot};
 
-/// A record that is processed later than this after its send has waited.
+/// The delay between sending and processing a record at which the caption mentions the delay.
 const LATE: Duration = Duration::from_secs(1);
 
 impl Teller<'_> {
@@ -26,11 +27,11 @@ impl Teller<'_> {
                 }
             }
             ClientFact::PollOverdue { .. } if self.uncommitted(reader).next().is_some() => {
-                let say = format!("{} polls too late: it must leave its group.", cast.name(client));
-                self.say(MomentKind::Other, say, vec![Act::See(Seen::Status(client, "left its group".to_owned()), 0)]);
+                let caption = Caption::PollOverdue { consumer: cast.actor(client) };
+                self.say(MomentKind::Other, caption, vec![Act::See(Seen::Status(client, Badge::LeftGroup), 0)]);
             }
             ClientFact::GroupJoined { .. } if !self.committed.contains_key(&reader) => {
-                self.say(MomentKind::Other, String::new(), vec![Act::See(role(client), 0)]);
+                self.show(vec![Act::See(role(client), 0)]);
             }
             ClientFact::PositionSet { partition, offset, why: PositionReason::Committed, .. } if *partition == cast.partition => {
                 let is_skipped = |record: &usize| {
@@ -42,21 +43,15 @@ impl Teller<'_> {
                 let passed: Vec<usize> =
                     self.stored.iter().filter(|(_, at)| *at < offset).map(|(record, _)| *record).filter(is_skipped).collect();
                 if !passed.is_empty() {
-                    let acts = passed.iter().map(|record| note(client, *record, "skipped", 0)).collect();
-                    self.tell(
-                        MomentKind::Other,
-                        client,
-                        &passed,
-                        phrase("goes", "go", format!("on at its commit, {offset}: past {{}}.")),
-                        acts,
-                    );
+                    let acts = passed.iter().map(|record| note(client, *record, Badge::Skipped, 0)).collect();
+                    self.tell(MomentKind::Other, client, &passed, Action::SkipTo(*offset), acts);
                 }
             }
             _ => {}
         }
     }
 
-    /// The records that a reader has got and not committed.
+    /// Returns the records that a consumer has read but not committed.
     pub(super) fn uncommitted(&self, reader: usize) -> impl Iterator<Item = usize> {
         let is_open = move |(record, offset): &(&usize, &Offset)| {
             self.read.contains_key(&(reader, **record)) && self.committed.get(&reader).is_none_or(|committed| *offset >= committed)
@@ -64,7 +59,7 @@ impl Teller<'_> {
         self.stored.iter().filter(is_open).map(|(record, _)| *record)
     }
 
-    /// Whether this reader or another member of its group is counted for a record.
+    /// Returns whether `counts` has an entry for the record under this consumer or another member of its group.
     fn is_repeat(&self, counts: &std::collections::BTreeMap<(usize, usize), usize>, reader: usize, record: usize) -> bool {
         let group = |reader: usize| self.cast.readers.get(reader).and_then(|process| self.survey.groups.get(process));
         counts.keys().any(|(other, known)| {
@@ -78,14 +73,14 @@ impl Teller<'_> {
         let shown: Vec<(usize, Offset)> = shown.collect();
         let Some((first, offset)) = shown.first().copied() else { return };
         let client = Node::Reader(reader);
-        let rest = match poll.records.len() - shown.len() {
-            _ if self.read.contains_key(&(reader, first)) => "{} again.".to_owned(),
-            _ if self.is_repeat(&self.read, reader, first) => "{} too: its group has no commit for it.".to_owned(),
-            _ if self.undecided.contains(&offset) => "{} at once, while the transaction is open.".to_owned(),
-            others @ 2.. => format!("{{}}, with {others} others in one poll."),
-            _ => "{}.".to_owned(),
+        let action = match poll.records.len() - shown.len() {
+            _ if self.read.contains_key(&(reader, first)) => Action::ReadAgain,
+            _ if self.is_repeat(&self.read, reader, first) => Action::ReadAfterOtherMember,
+            _ if self.undecided.contains(&offset) => Action::ReadInOpenTransaction,
+            others @ 2.. => Action::ReadWithOthers(others),
+            _ => Action::Read,
         };
-        // The leader, unless it has lost the record since it answered.
+        // Show the record coming from the leader, unless the leader has lost the record since it sent the fetch response.
         let source = self.leader.into_iter().chain(self.cast.brokers.iter().copied()).find(|broker| self.has(*broker, first));
         let mut acts = Vec::new();
         for ((record, offset), number) in shown.iter().copied().zip(0..) {
@@ -97,11 +92,11 @@ impl Teller<'_> {
             }
             acts.push(Act::See(Seen::Line { client, record, is_missing: false }, FLIGHT + number * NEXT));
             if let Some(times @ 2..) = self.read.get(&(reader, record)).filter(|_| !self.is_worker(reader)) {
-                acts.push(note(client, record, &format!("read {times}×"), FLIGHT));
+                acts.push(note(client, record, Badge::Read(*times), FLIGHT));
             }
         }
         let records: Vec<usize> = shown.iter().map(|(record, _)| *record).collect();
-        self.tell(MomentKind::Read, client, &records, phrase("reads", "read", rest), acts);
+        self.tell(MomentKind::Read, client, &records, action, acts);
     }
 
     pub(super) fn is_worker(&self, reader: usize) -> bool {
@@ -110,40 +105,42 @@ impl Teller<'_> {
 
     fn handle(&mut self, reader: usize, record: usize) {
         let (client, wait) = (Node::Reader(reader), self.since_sent(record));
-        let rest = match () {
-            () if self.is_repeat(&self.handled, reader, record) => "the work for {} once more.".to_owned(),
-            () if wait >= LATE && record == self.cast.followed => format!("the work for {{}}, {} after the send.", seconds(wait)),
-            () => "the work for {}.".to_owned(),
+        let action = match () {
+            () if self.is_repeat(&self.handled, reader, record) => Action::ProcessAgain,
+            () if wait >= LATE && record == self.cast.followed => Action::ProcessLate(rounded(wait)),
+            () => Action::Process,
         };
         let times = self.handled.entry((reader, record)).or_default();
         *times += 1;
-        let word = if *times == 1 { "✓ done".to_owned() } else { format!("done {times}×") };
-        self.tell(MomentKind::Handle, client, &[record], phrase("does", "do", rest), vec![note(client, record, &word, 0)]);
+        let badge = Badge::Processed(*times);
+        self.tell(MomentKind::Handle, client, &[record], action, vec![note(client, record, badge, 0)]);
     }
 
-    /// Only a commit that passes a record of the picture is told.
+    /// Adds a moment for an offset commit, but only if the commit covers one of the animated records.
     fn commit(&mut self, reader: usize, offset: Offset, is_taken: bool) {
         let passed: Vec<usize> =
             self.uncommitted(reader).filter(|record| self.stored.get(record).is_some_and(|at| *at < offset)).collect();
         if passed.is_empty() {
             return;
         }
-        let (client, name) = (Node::Reader(reader), self.cast.name(Node::Reader(reader)));
-        let status = |text: String| vec![Act::See(Seen::Status(client, text), 0)];
+        let client = Node::Reader(reader);
+        let consumer = self.cast.actor(client);
+        let status = |badge| vec![Act::See(Seen::Status(client, badge), 0)];
         if !is_taken {
-            let say = format!("{name} wants to commit, but that is refused.");
-            if self.told.last().is_none_or(|last| last.say != say) {
-                self.say_of(MomentKind::Other, passed, say, status("commit refused".to_owned()));
+            let caption = Caption::CommitFailed { consumer };
+            if self.last_caption() != Some(&caption) {
+                self.say_of(MomentKind::Other, passed, caption, status(Badge::CommitFailed));
             }
             return;
         }
         self.committed.insert(reader, offset);
-        let when = match passed.iter().all(|record| self.handled.contains_key(&(reader, *record))) {
-            _ if !self.is_worker(reader) => "",
-            true => " after the work",
-            false => " before the work",
+        let unprocessed: Vec<usize> =
+            passed.iter().copied().filter(|record| !self.handled.contains_key(&(reader, *record))).collect();
+        let order = match () {
+            () if !self.is_worker(reader) => None,
+            () if unprocessed.is_empty() => Some(CommitOrder::AfterProcessing(self.cast.describe(passed.clone()))),
+            () => Some(CommitOrder::BeforeProcessing(self.cast.describe(unprocessed))),
         };
-        let say = format!("{name} commits{when}: next is offset {offset}.");
-        self.say_of(MomentKind::Commit, passed, say, status(format!("committed {offset}")));
+        self.say_of(MomentKind::Commit, passed, Caption::Committed { consumer, offset, order }, status(Badge::Committed(offset)));
     }
 }

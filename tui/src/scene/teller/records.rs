@@ -1,13 +1,12 @@
-//! A record from its producer into the logs, and out of them.
+//! Creates the moments in which records are produced, replicated, acknowledged and removed from logs.
 
 use tribunal::event::{Acks, ApiKey, BatchFacts, ClientFact, Event, Fact, LogFact, NetworkFact, TruncationReason, event_at};
 use tribunal::ids::{Offset, ProcessId};
+use tribunal::trace::narration::caption::{Action, Badge, Caption, Durability, SendKind, Truncation};
 
-use super::{SendState, Teller, note, phrase, seconds};
+use super::{SendState, Teller, note, rounded};
 use crate::scene::moment::{Act, BREATH, FALLEN, FLIGHT, Flying, MomentKind, NEXT, Node, Seen, Spot, Subject};
 use crate::scene::survey::{LONG, Removal, Removed};
-
-const STORED: &str = "✓ stored";
 
 impl Teller<'_> {
     pub(super) fn read_producer(&mut self, client: ProcessId, fact: &ClientFact) {
@@ -22,7 +21,7 @@ impl Teller<'_> {
             }
             ClientFact::SendAcknowledged { partition, digest, by, offset, .. } => {
                 let Some(record) = cast.record(*partition, *digest) else { return };
-                // With acks=0 nobody answers.
+                // With `acks=0`, the broker sends no response.
                 self.sends.insert(record, if by.is_some() { SendState::Answered } else { SendState::Ended });
                 if let Some((by, offset)) = by.and_then(|by| cast.broker(ProcessId::Broker(by))).zip(*offset) {
                     self.answer(record, by, offset);
@@ -31,18 +30,20 @@ impl Teller<'_> {
             ClientFact::SendFailed { partition, digest, code, .. } | ClientFact::SendUnknown { partition, digest, code, .. } => {
                 let Some(record) = cast.record(*partition, *digest) else { return };
                 self.sends.insert(record, SendState::Ended);
-                let (shop, words) = (cast.name(Node::Shop), cast.words([record]));
-                let (say, word) = match fact {
-                    ClientFact::SendFailed { .. } => (format!("{shop} sends {words}. Refused: {}.", code.name()), "✕ refused"),
-                    _ => (format!("{shop} has no answer for {words}, and gives up."), "unknown"),
+                let (producer, described) = (cast.actor(Node::Shop), cast.describe([record]));
+                let (caption, badge) = match fact {
+                    ClientFact::SendFailed { .. } => {
+                        (Caption::SendFailed { producer, record: described, code: *code }, Badge::SendFailed)
+                    }
+                    _ => (Caption::SendUnknown { producer, record: described }, Badge::SendUnknown),
                 };
-                let mut acts = vec![line(record), note(Node::Shop, record, word, FLIGHT)];
+                let mut acts = vec![line(record), note(Node::Shop, record, badge, FLIGHT)];
                 if let Some(leader) =
                     self.leader.and_then(|leader| cast.broker(leader)).filter(|_| !self.stored.contains_key(&record))
                 {
                     acts.push(lost(Flying::Record(record), Spot::Line(Node::Shop, record), Node::Broker(leader)));
                 }
-                self.say_of(MomentKind::Other, [record], say, acts);
+                self.say_of(MomentKind::Other, [record], caption, acts);
             }
             _ => {}
         }
@@ -66,7 +67,7 @@ impl Teller<'_> {
                     let to = Node::Broker(broker);
                     let acts =
                         known.iter().map(|record| lost(Flying::Record(*record), Spot::Line(Node::Shop, *record), to)).collect();
-                    self.tell(MomentKind::Other, to, &known, phrase("gets", "get", "{} again, and keeps only the first."), acts);
+                    self.tell(MomentKind::Other, to, &known, Action::Deduplicate, acts);
                 }
             }
             LogFact::TransactionEnded { partition, first: Some(first), marker, is_committed, .. } if *partition == own => {
@@ -80,7 +81,7 @@ impl Teller<'_> {
         }
     }
 
-    /// Puts the records of a batch that the picture has into a log.
+    /// Adds the animated records of a batch to a broker's log and returns them with their offsets.
     fn take(&mut self, process: ProcessId, batch: &BatchFacts) -> Vec<(usize, Offset)> {
         let shown =
             batch.records.iter().filter_map(|record| Some((self.cast.record(self.cast.partition, record.digest)?, record.offset)));
@@ -90,7 +91,7 @@ impl Teller<'_> {
         shown
     }
 
-    /// Records fly into their slots, one after the other.
+    /// Returns the visual changes that move records into their slots one at a time.
     fn arrivals(&self, broker: usize, records: &[(usize, Offset)], from: impl Fn(usize, Offset) -> Spot) -> Vec<Act> {
         let mut acts = Vec::new();
         for ((record, offset), number) in records.iter().copied().zip(0..) {
@@ -99,9 +100,12 @@ impl Teller<'_> {
             let Some(slot) = self.cast.slot(offset) else { continue };
             acts.push(Act::See(Seen::Record { broker, slot, record }, FLIGHT + after));
             let state = self.cast.records.get(record).and_then(|shown| self.survey.transaction(&shown.life, offset));
-            let word =
-                if self.undecided.contains(&offset) { Some("open") } else { (state == Some(Some(false))).then_some("aborted") };
-            acts.extend(word.map(|word| Act::See(Seen::Mark { broker, slot, word }, FLIGHT + after)));
+            let badge = if self.undecided.contains(&offset) {
+                Some(Badge::TransactionOpen)
+            } else {
+                (state == Some(Some(false))).then_some(Badge::TransactionAborted)
+            };
+            acts.extend(badge.map(|badge| Act::See(Seen::Mark { broker, slot, badge }, FLIGHT + after)));
         }
         acts
     }
@@ -119,24 +123,26 @@ impl Teller<'_> {
             }
         }
         let ids = || records.iter().map(|(record, _)| *record);
-        let (shop, words, name) = (self.cast.name(Node::Shop), self.cast.words(ids()), self.name(process));
-        let say = match () {
-            // Events do not tell which application has sent which of two equal records.
-            () if is_again && self.cast.records.get(first).is_some_and(|shown| shown.life.sends > 1) => {
-                format!("{name} stores another record that is equal to {words}.")
-            }
-            () if copies > 1 => format!("{shop} sends {words} again. {name} stores it again."),
-            () if is_again => format!("{shop} sends {words} again, now to {name}."),
-            () if self.leader != Some(process) => format!("{shop} sends {words} to {name}, which believes it leads."),
-            () if is_transactional => format!("{shop} sends {words} in a transaction."),
-            () if is_first => format!("{} sends {words} to {name}, the leader.", shop.replace("the ", "A ")),
-            () => format!("{shop} sends {words} to {name}."),
+        let kind = match () {
+            // Events do not distinguish two records with the same key and value, so the append cannot be attributed to a retry.
+            () if is_again && self.cast.records.get(first).is_some_and(|shown| shown.life.sends > 1) => SendKind::Identical,
+            () if copies > 1 => SendKind::Duplicate,
+            () if is_again => SendKind::Retry,
+            () if self.leader != Some(process) => SendKind::ToStaleLeader,
+            () if is_transactional => SendKind::InTransaction,
+            () if is_first => SendKind::First,
+            () => SendKind::Plain,
         };
         let mut acts: Vec<Act> = ids().map(line).collect();
         if let Some(broker) = self.cast.broker(process) {
             acts.extend(self.arrivals(broker, records, |record, _| Spot::Line(Node::Shop, record)));
         }
-        self.say_of(MomentKind::Append, ids(), say, acts);
+        self.say_of(MomentKind::Append, ids(), self.send_caption(ids(), process, kind), acts);
+    }
+
+    fn send_caption(&self, records: impl IntoIterator<Item = usize>, broker: ProcessId, kind: SendKind) -> Caption {
+        let (producer, records) = (self.cast.actor(Node::Shop), self.cast.describe(records));
+        Caption::Send { producer, records, broker: self.actor(broker), kind, replicated_by: Vec::new() }
     }
 
     fn copy(&mut self, from: ProcessId, process: ProcessId, records: &[(usize, Offset)]) {
@@ -144,32 +150,27 @@ impl Teller<'_> {
         let source = |_, offset| self.cast.broker(from).map_or(Spot::Controller, |from| self.spot(from, offset));
         let acts = self.arrivals(broker, records, source);
         let ids: Vec<usize> = records.iter().map(|(record, _)| *record).collect();
-        // Else the drop of its own copy would look like a loss.
-        let replaces = self.told.last().is_some_and(|last| last.kind == MomentKind::Remove && last.say.contains("own copy"));
-        let rest = if replaces { "{} from the leader instead." } else { "{}." };
-        self.tell(MomentKind::Copy, Node::Broker(broker), &ids, phrase("copies", "copy", rest), acts);
+        // Say that the record comes from the new leader, because the preceding truncation would otherwise look like data loss.
+        let replaces = matches!(self.last_caption(), Some(Caption::Truncated { kind: Truncation::RedundantCopy, .. }));
+        let action = if replaces { Action::ReplicateAgain } else { Action::Replicate };
+        self.tell(MomentKind::Copy, Node::Broker(broker), &ids, action, acts);
     }
 
     fn answer(&mut self, record: usize, by: usize, offset: Offset) {
         let (owners, wait) = (self.owners(record), self.since_sent(record));
-        let after = if wait >= LONG { format!(" after {}", seconds(wait)) } else { String::new() };
-        let rest = match () {
-            () if !self.cut.is_empty() && owners == 1 => " But it has the only copy.".to_owned(),
-            () if self.is_all && owners > 1 => format!(" {owners} machines have it."),
-            () => String::new(),
+        let durability = match () {
+            () if !self.cut.is_empty() && owners == 1 => Some(Durability::LeaderOnly),
+            () if self.is_all && owners > 1 => Some(Durability::Replicas(owners)),
+            () => None,
         };
-        let flight = Act::fly(Flying::Answer(record, STORED), self.spot(by, offset), Spot::Note(Node::Shop, record));
-        let acts = vec![flight, note(Node::Shop, record, STORED, FLIGHT)];
-        self.tell(
-            MomentKind::Answer,
-            Node::Broker(by),
-            &[record],
-            phrase("answers", "answer", format!("“stored”{after}.{rest}")),
-            acts,
-        );
+        let action = Action::Acknowledge { wait: (wait >= LONG).then(|| rounded(wait)), durability };
+        let flight = Act::fly(Flying::Answer(record), self.spot(by, offset), Spot::Note(Node::Shop, record));
+        let acts = vec![flight, note(Node::Shop, record, Badge::Acknowledged, FLIGHT)];
+        self.tell(MomentKind::Answer, Node::Broker(by), &[record], action, acts);
     }
 
-    /// A write or its answer is dropped. Nine tries are one sentence.
+    /// Adds a moment when the network drops a produce request or its response. Only the first failed attempt for each record is
+    /// shown.
     pub(super) fn read_network(&mut self, process: ProcessId, fact: &NetworkFact, events: &[Event]) {
         let NetworkFact::MessageDropped { sent, to, .. } = fact else { return };
         let Some(Fact::Network(NetworkFact::MessageSent { message, .. })) = event_at(events, *sent).map(|event| &event.fact) else {
@@ -179,27 +180,26 @@ impl Teller<'_> {
         let is_own = message.api == ApiKey::Produce && client == self.cast.shop && message.partition == Some(self.cast.partition);
         let open = self.sends.iter().find(|(_, state)| **state == SendState::Open { has_failed: false }).map(|(record, _)| *record);
         let Some((record, broker)) = open.zip(self.cast.broker(machine)).filter(|_| is_own) else { return };
-        let (shop, words, name) = (self.cast.name(Node::Shop), self.cast.words([record]), self.name(machine));
         let sends = lost(Flying::Record(record), Spot::Line(Node::Shop, record), Node::Broker(broker));
-        let (say, flight) = match self.stored.get(&record) {
-            Some(offset) if message.is_response => (
-                format!("{name} answers “stored”, but the network loses the answer."),
-                lost(Flying::Answer(record, STORED), self.spot(broker, *offset), Node::Shop),
-            ),
+        let (kind, flight) = match self.stored.get(&record) {
+            Some(offset) if message.is_response => {
+                (SendKind::ResponseLost, lost(Flying::Answer(record), self.spot(broker, *offset), Node::Shop))
+            }
             None if message.is_response => return,
-            Some(_) => (format!("{shop} has no answer, so it tries again."), sends),
-            None if self.dead.contains(&machine) => (format!("{shop} sends {words}, but {name} is down."), sends),
-            None => (format!("{shop} sends {words}, but it does not reach {name}."), sends),
+            Some(_) => (SendKind::RetryLost, sends),
+            None if self.dead.contains(&machine) => (SendKind::BrokerDown, sends),
+            None => (SendKind::RequestLost, sends),
         };
         self.sends.insert(record, SendState::Open { has_failed: true });
-        self.say_of(MomentKind::Other, [record], say, vec![line(record), note(Node::Shop, record, "waits …", -BREATH), flight]);
+        let acts = vec![line(record), note(Node::Shop, record, Badge::Waiting, -BREATH), flight];
+        self.say_of(MomentKind::Other, [record], self.send_caption([record], machine, kind), acts);
     }
 
     fn end_transaction(&mut self, process: ProcessId, offsets: std::ops::Range<Offset>, is_committed: bool) {
         let log = self.logs.get(&process).into_iter().flatten();
         let ended: Vec<(Offset, usize)> = log
             .filter(|(offset, _)| offsets.contains(offset) && self.undecided.contains(offset))
-            // Transactions of other producers may lie between these offsets.
+            // Records from other producers' transactions may be interleaved in this offset range.
             .filter(|(offset, record)| {
                 self.cast.records.get(**record).is_some_and(|shown| self.survey.marker(&shown.life, **offset) == Some(offsets.end))
             })
@@ -208,30 +208,28 @@ impl Teller<'_> {
         if ended.is_empty() {
             return;
         }
-        let word = if is_committed { "committed" } else { "aborted" };
+        let badge = if is_committed { Badge::TransactionCommitted } else { Badge::TransactionAborted };
         let mut acts = Vec::new();
         for (offset, record) in &ended {
             self.undecided.remove(offset);
-            acts.push(note(Node::Shop, *record, word, 0));
+            acts.push(note(Node::Shop, *record, badge, 0));
             let Some(slot) = self.cast.slot(*offset) else { continue };
             for (broker, _) in self.cast.brokers.iter().enumerate().filter(|(_, broker)| self.has(**broker, *record)) {
                 acts.push(if is_committed {
                     Act::hide(Subject::Mark(broker, slot))
                 } else {
-                    Act::See(Seen::Mark { broker, slot, word }, 0)
+                    Act::See(Seen::Mark { broker, slot, badge }, 0)
                 });
             }
         }
-        let rest = if is_committed { "" } else { " The logs keep what it wrote." };
-        self.say_of(MomentKind::Other, ended.iter().map(|(_, record)| *record), format!("The transaction is {word}.{rest}"), acts);
+        self.say_of(MomentKind::Other, ended.iter().map(|(_, record)| *record), Caption::TransactionEnded { is_committed }, acts);
     }
 
     fn remove(&mut self, process: ProcessId, removal: &Removal) {
         let gone = removal.take(self.logs.entry(process).or_default());
         let records: Vec<usize> = gone.values().copied().collect();
-        if removal.is_intended() {
-            let why = if matches!(removal.how, Removed::Dropped) { "with its log" } else { "as the settings of its topic ask" };
-            self.expired.extend(records.iter().map(|record| (*record, why)));
+        if let Some(deletion) = removal.deletion() {
+            self.expired.extend(records.iter().map(|record| (*record, deletion)));
         } else {
             self.expired.retain(|record, _| !records.contains(record));
         }
@@ -250,37 +248,30 @@ impl Teller<'_> {
                 .map(|hole| Act::See(hole, BREATH + FALLEN)),
         );
         let actor = Node::Broker(broker);
-        let name = self.name(process);
-        let has_returned = self.told.last().is_some_and(|last| last.kind == MomentKind::Return && last.actors.contains(&actor));
-        let words = self.cast.words(records.clone());
-        let say = match removal.how {
-            Removed::Expired(_) | Removed::Compacted(_) | Removed::Dropped => {
-                let rest = match removal.how {
-                    Removed::Expired(_) => "{} with the old end of the log.",
-                    Removed::Dropped => "{} with the whole log, as ordered.",
-                    _ => "{}: only the last of a key is kept.",
-                };
-                return self.tell(MomentKind::Remove, actor, &records, phrase("deletes", "delete", rest), acts);
+        if let Some(deletion) = removal.deletion() {
+            return self.tell(MomentKind::Remove, actor, &records, Action::Delete(deletion), acts);
+        }
+        let (broker, described) = (self.actor(process), self.cast.describe(records.clone()));
+        let caption = if let Removed::Truncated(_, reason) = removal.how {
+            let kind = match reason {
+                TruncationReason::HighWatermark => Truncation::ToHighWatermark,
+                _ if last.is_empty() => Truncation::RedundantCopy,
+                _ => Truncation::LastCopy,
+            };
+            Caption::Truncated { broker, records: described, kind }
+        } else {
+            // A broker starts before it recovers its log, so the restart caption may list a record that is gone.
+            let restart = self.told.iter_mut().rfind(|moment| moment.kind == MomentKind::Return && moment.actors.contains(&actor));
+            if let Some(Caption::Restarted { retained, .. }) = restart.and_then(|moment| moment.caption.as_mut()) {
+                *retained = None;
             }
-            Removed::Destroyed(_) => {
-                // A process starts before it has read its disk.
-                let start =
-                    self.told.iter_mut().rfind(|moment| moment.kind == MomentKind::Return && moment.actors.contains(&actor));
-                start.into_iter().for_each(|start| start.say = format!("{name} comes back."));
-                format!("The disk of {name} no longer has {words}.")
-            }
-            Removed::Truncated(_, TruncationReason::HighWatermark) => {
-                format!("{name} cuts its log at its high watermark: {words} must go.")
-            }
-            Removed::Truncated(..) if last.is_empty() => format!("{name} must match the new leader: it drops its own copy."),
-            Removed::Truncated(..) if has_returned => format!("But it must match the new leader: it deletes {words}."),
-            Removed::Truncated(..) => format!("{name} must match the new leader: it deletes {words}."),
+            Caption::LostFromDisk { broker, records: described }
         };
-        self.say_of(MomentKind::Remove, records, say, acts);
+        self.say_of(MomentKind::Remove, records, caption, acts);
     }
 }
 
-/// A record appears in the list of its producer.
+/// Returns the visual change that adds a record to the producer's list.
 fn line(record: usize) -> Act {
     Act::See(Seen::Line { client: Node::Shop, record, is_missing: false }, -BREATH)
 }
