@@ -1,8 +1,8 @@
-//! A metadata record as text: its `Debug` output without the names of types. A new record needs no code here.
+//! Formats a metadata record as its `Debug` output without type names, so a new record type needs no code here.
 
 use tribunal::ids::BrokerSet;
 
-/// Removes the names of types around single values from `Debug` output.
+/// Removes the names of single-value wrapper types from `Debug` output.
 pub(super) fn without_types(debug: &str) -> String {
     let mut rest = debug;
     let mut text = String::new();
@@ -25,7 +25,7 @@ pub(super) fn without_types(debug: &str) -> String {
     text
 }
 
-/// Removes a type around one value, and the name of a struct within a variant. Returns also the rest of the text.
+/// Removes a wrapper type, or the name of a struct inside an enum variant. Returns the replacement and the remaining text.
 fn replace_word<'a>(word: &str, after: &'a str) -> (String, &'a str) {
     let Some(inner) = after.strip_prefix('(') else { return (word.to_owned(), after) };
     let end = closing(inner);
@@ -46,7 +46,7 @@ fn replace_word<'a>(word: &str, after: &'a str) -> (String, &'a str) {
     }
 }
 
-/// The position of the bracket that closes one before the text.
+/// Returns the position of the parenthesis that closes the one opened just before `text`.
 fn closing(text: &str) -> usize {
     let mut depth = 1_u32;
     let mut is_quoted = false;
@@ -69,7 +69,7 @@ fn closing(text: &str) -> usize {
     text.len()
 }
 
-/// Splits after the quoted string at the start.
+/// Splits `text` after its leading quoted string.
 fn quoted(text: &str) -> (&str, &str) {
     let mut is_escaped = false;
     for (at, letter) in text.char_indices().skip(1) {

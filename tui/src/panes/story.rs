@@ -1,4 +1,4 @@
-//! The story: the event at the cursor, its causes, and the next event. Every view has it.
+//! Draws the explanation pane, which appears in every view and shows the event at the cursor, its causes and the next event.
 
 use tribunal::time::Duration;
 use tribunal::trace::story::Link;
@@ -7,12 +7,12 @@ use super::put::{Pane, wrapped};
 use super::targets::ClickTarget;
 use crate::screen::{Model, theme};
 
-/// A narrower pane wraps the linked events.
+/// The width below which the pane wraps the text of linked events.
 const NARROW: i32 = 78;
 
 pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let title = title(model);
-    // Of two futures only one may have the step.
+    // When two runs are compared, the current step may exist in only one run.
     let model = model.teller();
     let story = &model.story;
     let because = story.why.first().map_or_else(String::new, |cause| format!(" because {}", cause.step));
@@ -31,17 +31,17 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
         let remedies = &model.recording.remedies;
         let is_meant = remedies.at.is_none_or(|at| at == model.cursor());
         if let Some(remedy) = remedies.all.first().filter(|_| is_meant && rows > 1) {
-            // The key comes before the reason, which may be cut.
-            let words = format!("Fix: set {} (f tries it): {}", remedy.settings.join(" and "), remedy.reason);
+            // Show the keyboard shortcut before the reason, because the end of the text may be truncated.
+            let words = format!("Fix: set {} (press f to try it): {}", remedy.settings.join(" and "), remedy.reason);
             let taken = pane.prose(2, y, (rows - 1).min(2), &words, theme::leader());
             (y, rows) = (y + taken, rows - taken);
         }
     }
     if let Some(introduction) = model.introduction() {
         let taken = pane.prose(2, y, rows - 1, &introduction, theme::text());
-        let guided = if model.recording.guide.moments.is_empty() { "" } else { "n guided story, with questions; " };
+        let guided = if model.recording.guide.moments.is_empty() { "" } else { "n guide with questions; " };
         let next = match model.recording.troubles.first() {
-            Some(trouble) if model.step_after(model.cursor()) == Some(*trouble) => "→ the first loss or error; g the beginning",
+            Some(trouble) if model.step_after(model.cursor()) == Some(*trouble) => "→ first problem; g start of run",
             _ => "→ next step",
         };
         pane.put_within(2, y + taken, pane.width() - 3, &format!("{guided}{next}; ? keys and symbols"), theme::dim());
@@ -51,7 +51,7 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     let tail = rows - needed;
     let taken = pane.prose(2, y, rows, &story.what, theme::text());
     (y, rows) = (y + taken, rows - taken);
-    // The last row is for the next event.
+    // Reserve the last row for the next event.
     for (index, cause) in (0..tail - 1).zip(&story.why) {
         if rows <= 1 {
             break;
@@ -66,12 +66,12 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     }
 }
 
-/// `What happens here`, or with two futures in which of them it happens.
+/// Returns the title of the pane. When two runs are compared, the title names the run that contains the event.
 fn title(model: &Model) -> String {
     let what = if model.shows_causes { "Why this happens" } else { "What happens" };
     let run = match (&model.fork, model.compared_row().map(|row| row.steps)) {
         (Some(_), Some([Some(_), Some(_)])) => " in both runs".to_owned(),
-        (Some(fork), Some([Some(_), None])) => format!(" with {} only", fork.names[0]),
+        (Some(fork), Some([Some(_), None])) => format!(" only with {}", fork.names[0]),
         (Some(fork), Some([None, _]) | None) => format!(" with {}", fork.names[1]),
         (None, _) if model.shows_causes => String::new(),
         (None, _) => " here".to_owned(),
@@ -79,19 +79,20 @@ fn title(model: &Model) -> String {
     format!("{what}{run}")
 }
 
-/// The checks violated at the cursor: the first with its details, the others by name. Returns the number of rows.
+/// Draws the checks that are violated at the cursor, with details for the first check only. Returns the number of rows used, or
+/// `None` if no check is violated.
 fn verdicts(model: &Model, pane: &mut Pane<'_>, rows: i32) -> Option<i32> {
     let mut found = model.recording.verdicts(model.cursor());
     let first = found.next()?;
     let others: Vec<&str> = found.map(|finding| finding.name.as_str()).collect();
-    let others = if others.is_empty() { String::new() } else { format!(" (so are {})", others.join(", ")) };
+    let others = if others.is_empty() { String::new() } else { format!(" (along with {})", others.join(", ")) };
     let words = format!("✗ {} is violated{others}: {}", first.name, first.detail);
     Some(pane.prose(2, 1, (rows - 2).clamp(1, 4), &words, theme::fault()))
 }
 
 fn why(model: &Model, pane: &mut Pane<'_>, y: i32, rows: i32) {
     if model.story.why.is_empty() {
-        pane.put(2, y, "It has no earlier cause: the scenario sets it up.", theme::text());
+        pane.put(2, y, "This event has no earlier cause: it comes from the scenario.", theme::text());
         return;
     }
     let style = |index: i32| if index == 0 { theme::text() } else { theme::dim() };
@@ -105,14 +106,14 @@ fn why(model: &Model, pane: &mut Pane<'_>, y: i32, rows: i32) {
     }
 }
 
-/// Draws an event that is linked to the one at the cursor, from a row on, in at most so many. Returns the number of rows.
+/// Draws a cause or successor of the current event in at most `rows` rows, starting at row `y`. Returns the number of rows used.
 fn link(pane: &mut Pane<'_>, (y, rows): (i32, i32), word: &str, link: &Link, way: &str, style: ratatui_core::style::Style) -> i32 {
     let x = pane.put(2, y, word, theme::client());
     let away = match link.apart {
-        Duration::ZERO => format!(" {}, at once", link.step),
+        Duration::ZERO => format!(" {}, same time", link.step),
         apart => format!(" {}, {} {way}", link.step, span(apart)),
     };
-    // On a phone a line has half of the words: it gets a second one, if there is room.
+    // On a phone, only about half of the text fits in one row, so use a second row if there is room.
     if pane.width() < NARROW && rows > 1 {
         let taken = pane.prose(x + 1, y, 2, &format!("{}{away}", link.words), style).max(1);
         pane.target(0, y, pane.width(), taken, ClickTarget::Step(link.step));
@@ -125,7 +126,7 @@ fn link(pane: &mut Pane<'_>, (y, rows): (i32, i32), word: &str, link: &Link, way
     1
 }
 
-/// `24us`, `6.5ms`, `1.284s`
+/// Formats a duration as `24us`, `6.5ms` or `1.284s`.
 fn span(span: Duration) -> String {
     match span.0 {
         us @ 0..1_000 => format!("{us}us"),

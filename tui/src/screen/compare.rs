@@ -1,6 +1,6 @@
-//! Two runs on one ruler of time: the steps that a reader sees of either, each beside its counterpart in the other run.
+//! Aligns two runs on one timeline by pairing each visible step with its counterpart in the other run.
 //!
-//! Invariant: the rows are in the order of time, and the steps of each run in its own order.
+//! Invariant: the rows are sorted by time, and the steps of each run keep their original order.
 
 use std::collections::BTreeSet;
 
@@ -12,14 +12,15 @@ use tribunal::trace::narration::label;
 
 use super::{Model, Recording};
 
-/// A change shifts what follows it by some milliseconds. Up to this part of the run two equal steps still count as the same.
+/// A change delays later events by a few milliseconds, so equal steps still match if they are at most `1 / SHIFT` of the run's
+/// duration apart.
 const SHIFT: u64 = 100;
 
-/// A step of one run, or the same step of both.
+/// A step that occurs in one run, or a pair of matching steps from both runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ComparedRow {
     pub at: Instant,
-    /// In the original, and in the changed run.
+    /// The step in the original run and the step in the changed run.
     pub steps: [Option<Step>; 2],
 }
 
@@ -33,18 +34,18 @@ impl ComparedRow {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunComparison {
     pub rows: Vec<ComparedRow>,
-    /// The index of the first row that only one of the runs has; the last one if both have all.
+    /// The index of the first row that occurs in only one run, or the index of the last row if every row occurs in both runs.
     pub first: usize,
 }
 
 impl RunComparison {
-    /// Whether a reader sees any difference. Without one the runs differ in routine and in times.
+    /// Returns whether the runs differ in any visible step. If they do not, they can differ only in routine events and timing.
     #[must_use]
     pub fn has_difference(&self) -> bool {
         self.rows.get(self.first).is_some_and(|row| !row.is_in_both())
     }
 
-    /// Compares two runs: the original and the changed one.
+    /// Compares the original run with the changed run.
     #[must_use]
     pub fn of(original: &Recording, changed: &Recording) -> Self {
         let shift = Duration(original.end().max(changed.end()).0 / SHIFT);
@@ -70,15 +71,15 @@ impl RunComparison {
     }
 }
 
-/// The steps that a reader sees first, see [`Recording::parts`].
+/// Returns the steps that are visible by default. See [`Recording::parts`].
 fn shown(recording: &Recording) -> impl Iterator<Item = Step> {
     let shown = recording.parts.iter().filter_map(|part| if let Part::Shown(step) = part { Some(*step) } else { None });
-    // Only a leader with a write of acks=all has this step: it would be the first difference of every run with other acks.
+    // Skip `ProduceCommitted`, which occurs only with `acks=all` and would be the first difference whenever `acks` is changed.
     let is_meant = |event: &Event| !matches!(event.fact, Fact::Replica(ReplicaFact::ProduceCommitted { .. }));
     shown.filter(move |step| recording.trace.event(*step).is_some_and(is_meant))
 }
 
-/// The nearest step of the other run that says the same, unless it is `taken`.
+/// Returns the closest step in the other run that has the same text and is not in `taken`.
 fn counterpart((own, event): (&Recording, &Event), other: &Recording, shift: Duration, taken: &BTreeSet<Step>) -> Option<Step> {
     let time = |step: Step| other.trace.event(step).map_or(Instant::ZERO, |event| event.at);
     let apart = |step: Step| time(step).0.abs_diff(event.at.0);
@@ -87,34 +88,34 @@ fn counterpart((own, event): (&Recording, &Event), other: &Recording, shift: Dur
     let words = comparable(own, event);
     let is_same = |step: &Step| {
         let Some(found) = other.trace.event(*step).filter(|_| !taken.contains(step)) else { return false };
-        // The text is the whole comparison, and takes longest.
+        // Compare the cheap fields first, because formatting the text is slow.
         (found.process, found.fact.tag()) == (event.process, event.fact.tag()) && comparable(other, found) == words
     };
     let candidates = beats.get(near..).unwrap_or(&[]).iter().copied().take_while(|beat| time(*beat).0 <= event.at.0 + shift.0);
     candidates.filter(is_same).min_by_key(|step| apart(*step))
 }
 
-/// The words of an event without what differs between any two runs: the same record may be sent with another `acks`, and no two disks have
-/// the same number of bytes.
+/// Returns the text of an event without incidental details, such as the `acks` setting of a send or the number of bytes on a
+/// replaced disk.
 #[must_use]
 pub fn comparable(recording: &Recording, event: &Event) -> String {
     match &event.fact {
         Fact::World(WorldFact::RunEnded { .. }) => return "the run ends".to_owned(),
-        Fact::World(WorldFact::DiskReplaced { .. }) => return "its disk was replaced".to_owned(),
+        Fact::World(WorldFact::DiskReplaced { .. }) => return "has its disk replaced".to_owned(),
         _ => {}
     }
     label::without_acks(event, &recording.names, recording.events())
 }
 
 impl Model {
-    /// The row after or before the cursor, which may be between two rows.
+    /// Returns the index of the row before or after the cursor. The cursor may be between two rows.
     pub(super) fn next_row(&self, by: isize) -> Option<usize> {
         let is_between = self.compared_row().is_none();
-        // Between two rows the one before is already the previous one.
+        // If the cursor is between two rows, `compared` already refers to the previous row.
         if is_between && by < 0 { Some(self.compared) } else { self.compared.checked_add_signed(by) }
     }
 
-    /// Moves both runs to a row of their comparison. Returns false if there is none.
+    /// Moves both runs to a row of the comparison. Returns `false` if the row does not exist.
     pub(super) fn move_to_row(&mut self, index: usize) -> bool {
         let Some(row) = self.fork.as_ref().and_then(|fork| fork.comparison.rows.get(index)).copied() else { return false };
         self.set_cursor(row.steps[1].unwrap_or_else(|| self.recording.trace.step_at(row.at)));
@@ -122,7 +123,7 @@ impl Model {
         true
     }
 
-    /// Moves the original to the step of a row, or to its time.
+    /// Moves the original run to a row's step, or to the row's time if the step occurs only in the changed run.
     fn stand_at_row(&mut self, index: usize) {
         let (Some(fork), Some(other)) = (&self.fork, &mut self.other) else { return };
         let Some(row) = fork.comparison.rows.get(index) else { return };
@@ -130,7 +131,7 @@ impl Model {
         self.compared = index;
     }
 
-    /// Moves the original to where it is while this run is at a step.
+    /// Moves the original run to the point that corresponds to `step` in the changed run.
     pub(super) fn follow_step(&mut self, step: Step) {
         let Some(fork) = &self.fork else { return };
         match fork.comparison.rows.iter().position(|row| row.steps[1] == Some(step)) {
@@ -145,14 +146,14 @@ impl Model {
         }
     }
 
-    /// The run that has the event at the cursor: the original where only that has it.
+    /// Returns the model of the original run if only that run has the event at the cursor, or `self` otherwise.
     #[must_use]
     pub fn teller(&self) -> &Self {
         let row = self.compared_row();
         self.other.as_deref().filter(|_| row.is_some_and(|row| row.steps[1].is_none())).unwrap_or(self)
     }
 
-    /// The row of the comparison at the cursor. `None`: there is only one run, or the cursor is between two rows.
+    /// Returns the comparison row at the cursor, or `None` if there is only one run or the cursor is between two rows.
     #[must_use]
     pub fn compared_row(&self) -> Option<ComparedRow> {
         let row = self.fork.as_ref()?.comparison.rows.get(self.compared).copied()?;

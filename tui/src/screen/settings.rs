@@ -1,4 +1,4 @@
-//! The settings of a run: their values, and those that are worth trying at a step.
+//! Looks up the settings of a run and suggests changes that are relevant to the current step.
 
 use tribunal::Scenario;
 use tribunal::config::{Owner, Variants};
@@ -8,12 +8,12 @@ use tribunal::trial::what_if::{Argument, Change};
 use super::Model;
 use super::recording::MarkKind;
 
-/// The most settings that the menu offers, besides those that the verdict names.
+/// The maximum number of changes that the menu suggests in addition to the verdict's fixes and the scenario's variants.
 const OFFERED: usize = 5;
-/// The most keys that the prompt lists.
+/// The maximum number of keys that are listed as completions.
 const LISTED: usize = 5;
 
-/// The value of a setting, given by its key for `--set`: `producer.p1.acks`. `None`: it has none that is known here.
+/// Returns the value of a setting, given a `--set` key such as `producer.p1.acks`. Returns `None` if no value is known.
 #[must_use]
 pub fn value(scenario: &Scenario, key: &str) -> Option<String> {
     let own = |name: &str, owner: Owner| key.strip_prefix(owner.word())?.strip_prefix('.')?.strip_prefix(name)?.strip_prefix('.');
@@ -27,7 +27,7 @@ pub fn value(scenario: &Scenario, key: &str) -> Option<String> {
             return consumer.setup.config.get(key);
         }
     }
-    // The longest name first: names of topics may have dots.
+    // Try the longest name first, because topic names may contain dots.
     let mut topics: Vec<_> = scenario.topics.iter().collect();
     topics.sort_by_key(|topic| std::cmp::Reverse(topic.name.len()));
     for topic in topics {
@@ -42,13 +42,13 @@ pub fn value(scenario: &Scenario, key: &str) -> Option<String> {
     scenario.cluster.config.get(key).or_else(|| scenario.cluster.topic_defaults.get(key))
 }
 
-/// The value that an option `--set` gave a key.
+/// Returns the value that the last matching `--set` option assigned to a key.
 #[must_use]
 pub fn given(scenario: &Scenario, key: &str) -> Option<String> {
     scenario.settings.iter().rev().find(|(known, _)| known == key).map(|(_, value)| value.clone())
 }
 
-/// `p1 acks=all` for `producer.p1.acks` and `all`.
+/// Abbreviates a setting. For example, `producer.p1.acks` with the value `all` becomes `p1 acks=all`.
 #[must_use]
 pub fn short(key: &str, value: &str) -> String {
     let owners = [Owner::Producer, Owner::Consumer, Owner::Topic];
@@ -59,7 +59,7 @@ pub fn short(key: &str, value: &str) -> String {
     }
 }
 
-/// The keys that contain a text, as `--set` has them, for the clients and topics of a scenario.
+/// Returns the `--set` keys that are valid for a scenario and that contain `text`.
 #[must_use]
 pub fn keys(scenario: &Scenario, text: &str) -> Vec<String> {
     let part = text.split('=').next().unwrap_or_default().trim();
@@ -76,7 +76,7 @@ pub fn keys(scenario: &Scenario, text: &str) -> Vec<String> {
     all.filter(|key| key.contains(part) && key != part).take(LISTED).collect()
 }
 
-/// What an event is about, which decides about the settings that matter at it.
+/// The category of an event, which determines the settings that are relevant to the event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SettingSubject {
     Writing,
@@ -114,7 +114,7 @@ fn subject(fact: &Fact) -> SettingSubject {
     }
 }
 
-/// A setting with another value, and what it belongs to.
+/// A suggested new value for a setting, with the category of the setting.
 struct SettingCandidate {
     subject: SettingSubject,
     key: String,
@@ -122,7 +122,8 @@ struct SettingCandidate {
 }
 
 impl Model {
-    /// The settings to try: those that the verdict names, the rules of the scenario, and then those that matter at the cursor.
+    /// Returns the changes to suggest. The verdict's fixes come first, followed by the scenario's variants and the settings that
+    /// are relevant at the cursor.
     pub(super) fn settings_to_try(&self) -> Vec<Change> {
         let Some(scenario) = self.recording.scenario.as_deref() else { return Vec::new() };
         let mut all: Vec<Change> = Vec::new();
@@ -134,7 +135,7 @@ impl Model {
             add(&mut all, scenario, &pairs(&remedy.settings), Some(&remedy.reason));
         }
         for rule in &scenario.rules {
-            add(&mut all, scenario, &rule.set, Some("a rule of this scenario"));
+            add(&mut all, scenario, &rule.set, Some("a variant of this scenario"));
         }
         let here = self.recording.trace.event(self.cursor()).map_or(SettingSubject::Writing, |event| subject(&event.fact));
         let mut candidates = self.candidates(scenario);
@@ -148,7 +149,7 @@ impl Model {
         all
     }
 
-    /// Another value for each setting that people ask about, of the clients and the topic that the user looks at.
+    /// Returns an alternative value for each commonly tuned setting of the selected clients and topic.
     fn candidates(&self, scenario: &Scenario) -> Vec<SettingCandidate> {
         let process = self.recording.trace.event(self.cursor()).map(|event| event.process);
         let topic = self.shown().and_then(|shown| shown.name.rsplit_once('-')).map(|(topic, _)| topic);
@@ -180,7 +181,7 @@ impl Model {
             }
             if !reader.subscribe.is_empty() {
                 other(SettingSubject::Reading, key("enable.auto.commit"), ["false", "true"]);
-                // Three times as long a silence until the group gives its partitions to others.
+                // Triple the time that the coordinator waits for a heartbeat before it reassigns the consumer's partitions.
                 let now = value(scenario, &key("session.timeout.ms")).and_then(|now| now.parse::<u64>().ok());
                 let longer = now.map_or(45_000, |now| now.saturating_mul(3)).to_string();
                 other(SettingSubject::Reading, key("session.timeout.ms"), [&longer, "45000"]);
@@ -190,7 +191,7 @@ impl Model {
     }
 }
 
-/// Adds a change of settings, unless it is in the list, in force, refused, or without effect.
+/// Adds a change to the list, unless the change is already listed, is already in effect, is invalid or would have no effect.
 fn add(all: &mut Vec<Change>, scenario: &Scenario, settings: &[(String, String)], reason: Option<&str>) {
     let in_force = |(key, wanted): &(String, String)| value(scenario, key).as_ref() == Some(wanted);
     let argument = Argument::Settings(settings.to_vec());
@@ -203,7 +204,7 @@ fn add(all: &mut Vec<Change>, scenario: &Scenario, settings: &[(String, String)]
     }
     let texts: Vec<String> = settings.iter().map(|(key, value)| short(key, value)).collect();
     let now = settings.first().filter(|_| settings.len() == 1).and_then(|(key, _)| value(scenario, key));
-    let notes: Vec<String> = now.map(|now| format!("now {now}")).into_iter().chain(reason.map(str::to_owned)).collect();
+    let notes: Vec<String> = now.map(|now| format!("currently {now}")).into_iter().chain(reason.map(str::to_owned)).collect();
     let notes = if notes.is_empty() { String::new() } else { format!(" ({})", notes.join("; ")) };
     all.push(Change { text: format!("{}{notes}", texts.join(", ")), argument });
 }

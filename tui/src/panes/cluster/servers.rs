@@ -1,7 +1,7 @@
-//! The servers: the quorum, then the brokers, then the clients, one row each.
+//! Draws the process list, with one row for each quorum member, broker and client.
 
 use ratatui_core::style::Style;
-use tribunal::event::QuorumRole;
+use tribunal::event::{QuorumRole, counted};
 use tribunal::ids::{BrokerId, ProcessId};
 use tribunal::trace::view::{Belief, ProcessState, ProcessView, Role, Standing};
 use tribunal::trace::{Names, View};
@@ -11,9 +11,9 @@ use super::{ClusterPiece, first_shown, has_focus, is_peer, network, row};
 use crate::screen::model::Focus;
 use crate::screen::{Model, theme};
 
-/// From this width on there are votes and whole words.
+/// The minimum width at which rows show votes and unabbreviated labels.
 const ROOMY: i32 = 46;
-/// From this width on there are remarks.
+/// The minimum width at which rows show remarks.
 const SPACIOUS: i32 = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,21 +23,21 @@ pub(super) enum Section {
     Clients,
 }
 
-/// A process in a part of the list. In combined mode a server is in two parts.
+/// A process in one section of the list. A server in combined mode appears in two sections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ListedServer {
     pub section: Section,
     pub process: ProcessId,
 }
 
-/// A row of the list: a heading, or a server by its index.
+/// A row of the list, which holds either the index of a server or a section heading (`None`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ServerRow {
     pub section: Section,
     pub index: Option<usize>,
 }
 
-/// All processes in the order of the list.
+/// Returns all processes in display order.
 pub(super) fn all(view: &View) -> Vec<ListedServer> {
     let of = |section: Section| move |known: &ProcessView| ListedServer { section, process: known.process };
     let mut all: Vec<ListedServer> = view.quorum().map(of(Section::Quorum)).collect();
@@ -47,7 +47,7 @@ pub(super) fn all(view: &View) -> Vec<ListedServer> {
     all
 }
 
-/// The rows of the list, with a heading before each part.
+/// Returns the rows of the list, including a heading before each section.
 pub(super) fn lines(all: &[ListedServer]) -> Vec<ServerRow> {
     let mut lines: Vec<ServerRow> = Vec::with_capacity(all.len() + 3);
     for (index, server) in all.iter().enumerate() {
@@ -76,7 +76,7 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], lines: &[ServerRow], pan
             continue;
         };
         if y == 0 {
-            // Without a heading the first row has the names of the columns.
+            // If the section heading has scrolled out of view, the first row shows the column names.
             columns.heading(model, pane, left);
         }
         let pieces = |view: &View, counts: &PartitionCounts| pieces(&model.recording.names, view, counts, *server, left);
@@ -98,7 +98,7 @@ fn heading(model: &Model, section: Section, pane: &mut Pane<'_>, y: i32) {
     let names = &model.recording.names;
     let (title, words) = match section {
         Section::Quorum => ("Quorum", quorum_words(&model.view, names)),
-        Section::Brokers => ("Brokers", format!("committed below {}", model.view.metadata_end())),
+        Section::Brokers => ("Brokers", format!("metadata HW {}", model.view.metadata_end())),
         Section::Clients => ("Clients", String::new()),
     };
     pane.heading(y, title, "");
@@ -115,7 +115,7 @@ fn heading(model: &Model, section: Section, pane: &mut Pane<'_>, y: i32) {
     }
 }
 
-/// The active faults that are not visible in the state of a server: `cut k1+b1 | k2+k3`, `loss …`, `disk …`.
+/// Describes the active faults that a server's state does not show, such as `cut k1+b1 | k2+k3`, `loss …` or `disk …`.
 fn fault_words(model: &Model) -> String {
     let names = &model.recording.names;
     // A trace stores each fault in a fixed notation that starts with the kind of the fault.
@@ -128,11 +128,11 @@ fn fault_words(model: &Model) -> String {
     }
 }
 
-/// `k2 leads e2 · voters k1 k2 k3`.
+/// Summarizes the quorum, for example `k2 leads e2 · voters k1 k2 k3`.
 fn quorum_words(view: &View, names: &Names) -> String {
     let mut words = match view.quorum_leader() {
         Some((leader, epoch)) if view.process(leader).is_some_and(ProcessView::is_dead) => {
-            format!("{} led {epoch} and is down", names.process(leader))
+            format!("leader {} ({epoch}) is down", names.process(leader))
         }
         Some((leader, epoch)) => format!("{} leads {epoch}", names.process(leader)),
         None => "no leader".to_owned(),
@@ -144,14 +144,14 @@ fn quorum_words(view: &View, names: &Names) -> String {
     words
 }
 
-/// Counts of partitions, by broker id.
+/// Partition counts, indexed by broker ID.
 pub(super) struct PartitionCounts(Vec<Count>);
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Count {
-    /// By the committed metadata.
+    /// The number of partitions that the broker leads according to the committed metadata.
     pub leads: u32,
-    /// By the broker's own state.
+    /// The number of partitions that the broker leads according to its local state.
     pub leads_locally: u32,
     pub offline: u32,
     pub is_wrong: bool,
@@ -184,7 +184,7 @@ impl PartitionCounts {
         if self.0.len() <= index {
             self.0.resize(index + 1, Count::default());
         }
-        self.0.get_mut(index).expect("`resize` has added the entry")
+        self.0.get_mut(index).expect("`resize` added the entry")
     }
 }
 
@@ -243,20 +243,20 @@ fn state_style(state: ProcessState) -> Style {
     }
 }
 
-/// Whether a server has the wrong leader of the quorum: itself, or an earlier one.
+/// Returns whether a server wrongly treats itself or a former leader as the quorum leader.
 pub(super) fn has_wrong_leader(view: &View, known: &ProcessView) -> bool {
     if !known.is_up() {
         return false;
     }
     match (known.quorum.leader, view.quorum_leader()) {
         (Some(believed), Some((leader, _))) => believed != leader,
-        // The leader has resigned. The others wait for the next election, which is no contradiction.
+        // The leader has resigned. Servers that still follow the old leader are just waiting for the next election.
         (Some(believed), None) => believed == known.process,
         (None, _) => false,
     }
 }
 
-/// `leads e2`, `follows k2 e2`, `candidate e3`.
+/// Returns a server's role in the quorum, such as `leads e2`, `follows k2 e2` or `candidate e3`.
 pub(super) fn role_words(names: &Names, view: &View, known: &ProcessView) -> String {
     let quorum = &known.quorum;
     let (epoch, observer) = (quorum.epoch, view.voters().is_some() && !view.is_voter(known.process));
@@ -358,10 +358,10 @@ fn broker_pieces(
     all.push(ClusterPiece::new(49, left - 50, remarks.join(" · "), style));
 }
 
-/// Remarks on the disk, the clock and the incarnation of a server.
+/// Appends remarks about a server's disk, clock and incarnation.
 pub(super) fn common_remarks(known: &ProcessView, remarks: &mut Vec<String>) {
     if known.disk.faults > 0 {
-        remarks.push(format!("{} disk {}", known.disk.faults, if known.disk.faults == 1 { "fault" } else { "faults" }));
+        remarks.push(counted(known.disk.faults, "disk fault"));
     }
     if known.clock_offset_us != 0 || known.clock_drift_ppm != 0 {
         let sign = if known.clock_offset_us < 0 { '−' } else { '+' };
@@ -372,7 +372,7 @@ pub(super) fn common_remarks(known: &ProcessView, remarks: &mut Vec<String>) {
     }
 }
 
-/// The state of a broker, with its state in the metadata.
+/// Returns a label that combines a broker's process state with its registration state in the metadata.
 pub(super) fn standing(known: &ProcessView) -> (String, Style) {
     let counts = known.registration.as_ref().map(|registration| registration.standing);
     let is_old = known.registration.as_ref().is_some_and(|registration| registration.incarnation != known.incarnation);
@@ -380,7 +380,7 @@ pub(super) fn standing(known: &ProcessView) -> (String, Style) {
     match (known.state, counts) {
         (ProcessState::NotStarted, _) => (state.to_owned(), theme::dim()),
         (ProcessState::Up, None) => ("up, unregistered".to_owned(), theme::client()),
-        // The registration is that of its incarnation before the restart.
+        // The registration belongs to the broker's previous incarnation.
         (ProcessState::Up, Some(_)) if is_old => ("up, unregistered ≠".to_owned(), theme::fault()),
         (ProcessState::Up, Some(Standing::Alive)) if known.is_leaving => ("shutdown requested".to_owned(), theme::client()),
         (ProcessState::Up, Some(Standing::Alive)) => ("alive".to_owned(), theme::text()),
