@@ -54,7 +54,7 @@ pub fn time_of(model: &Model) -> Duration {
 fn marker(model: &Model) -> Option<String> {
     let recording = &model.recording;
     if let Some(finding) = recording.verdicts(model.cursor()).next() {
-        return Some(format!("✗ {} {}", finding.name, finding.status));
+        return Some(format!("✗ {} violated", finding.name));
     }
     let event = recording.trace.event(model.cursor())?;
     let is_turn = Kind::Election.matches(event) || Kind::Crash.matches(event);
@@ -146,8 +146,7 @@ mod tests {
         let elected = traces::first(&trace.events, is_new_leader).step;
         let finding = CheckFinding {
             name: "any-ack-durable".to_owned(),
-            status: "violated".to_owned(),
-            is_violation: true,
+            status: Some(tribunal::check::Status::Violated),
             step: Some(elected),
             place: None,
             detail: String::new(),

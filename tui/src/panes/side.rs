@@ -1,5 +1,6 @@
 //! Draws the lists of processes and checks on the right side of a wide screen.
 
+use tribunal::check::Status;
 use tribunal::ids::ProcessId;
 use tribunal::trace::view::{ProcessState, ProcessView};
 
@@ -34,15 +35,15 @@ pub fn draw(model: &Model, pane: &mut Pane<'_>) {
     for (y, finding) in (y + 2..pane.height()).zip(&model.recording.findings) {
         // The findings cover the whole run, so hide any finding from a step after the cursor.
         let is_known = finding.step.is_none_or(|step| step <= model.cursor());
-        let (mark, style) = match (finding.is_violation && is_known, finding.status.as_str()) {
-            (true, _) => ('✗', theme::fault()),
-            (false, "ok") => ('✓', theme::dim()),
-            (false, "at-risk") => ('~', theme::leader()),
-            (false, _) => ('·', theme::dim()),
+        let (mark, style) = match finding.status {
+            Some(Status::Violated) if is_known => ('✗', theme::fault()),
+            Some(Status::Ok) => ('✓', theme::dim()),
+            Some(Status::AtRisk) => ('~', theme::leader()),
+            _ => ('·', theme::dim()),
         };
         pane.glyph(2, y, mark, style);
         let x = pane.put_within(4, y, pane.width() - 20, &finding.name, style);
-        let status = if is_known { finding.status.as_str() } else { "pending" };
+        let status = finding.status.filter(|_| is_known).map_or("pending", Status::label);
         pane.put_within(x + 2, y, pane.width() - x - 3, status, style);
     }
 }

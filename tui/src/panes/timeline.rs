@@ -31,7 +31,7 @@ pub fn draw(model: &Model, has_command: bool, pane: &mut Pane<'_>) {
     let command = title::for_timeline(model, pane.width(), has_command);
     match (model.recording.violation_by(model.cursor()), command) {
         (Some(finding), command) => {
-            let words = format!("✗ {} {}", finding.name, finding.status);
+            let words = format!("✗ {} violated", finding.name);
             pane.heading_styled(0, &words, &command.unwrap_or(counts), theme::fault());
         }
         (None, Some(command)) => {

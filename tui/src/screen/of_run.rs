@@ -29,8 +29,7 @@ impl Recording {
         let remedies = remedies(&scenario, &trace, &checks);
         let findings = checks.into_iter().map(|check| CheckFinding {
             name: check.name.to_owned(),
-            status: check.status.word().to_owned(),
-            is_violation: check.status == Status::Violated,
+            status: Some(check.status),
             step: check.step,
             place: check.place.map(|place| (place.partition, place.offset)),
             detail: check.detail,
@@ -51,16 +50,9 @@ impl Recording {
             ..self.trace.clone()
         };
         let findings = self.findings.iter().map(|finding| match finding.step {
-            Some(found) if finding.is_violation && found <= step => finding.clone(),
+            Some(found) if finding.is_violation() && found <= step => finding.clone(),
             // The result of any other check depends on the whole run, so hide it.
-            _ => CheckFinding {
-                name: finding.name.clone(),
-                status: "pending".to_owned(),
-                is_violation: false,
-                step: None,
-                place: None,
-                detail: String::new(),
-            },
+            _ => CheckFinding { name: finding.name.clone(), status: None, step: None, place: None, detail: String::new() },
         });
         let expected = self.scenario.as_deref().map(expected).unwrap_or_default();
         let mut known = Self::new(trace, &expected, findings.collect());

@@ -42,7 +42,7 @@ impl Model {
     /// Returns the check that was violated at or before the cursor, or else the run's first violated check.
     fn failing(&self) -> Option<&CheckFinding> {
         let earlier = self.recording.violation_by(self.cursor());
-        earlier.or_else(|| self.recording.findings.iter().find(|finding| finding.is_violation))
+        earlier.or_else(|| self.recording.findings.iter().find(|finding| finding.is_violation()))
     }
 
     fn seed(&self) -> u64 {
@@ -167,7 +167,7 @@ mod tests {
         let words = model.make_small(&mut |_| ControlFlow::Continue(()));
         let after = model.recording.events().len();
         assert!(after * 3 < before, "{before} events, then {after}: {words}");
-        assert!(model.recording.findings.iter().any(|finding| finding.name == "any-ack-durable" && finding.is_violation));
+        assert!(model.recording.findings.iter().any(|finding| finding.name == "any-ack-durable" && finding.is_violation()));
         assert!(
             model.recording.command.contains("tribunal shrink test.toml --check any-ack-durable"),
             "{}",

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use tribunal::check::Status;
 use tribunal::event::{
     ClientFact, ControllerFact, Event, Fact, FaultFact, GroupFact, LogFact, TransactionFact, TransactionalId, WorldFact,
 };
@@ -37,14 +38,19 @@ pub struct Expected {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckFinding {
     pub name: String,
-    /// The status of the check, such as `violated`.
-    pub status: String,
-    /// Whether the check is violated.
-    pub is_violation: bool,
+    /// The status of the check, or `None` if the status depends on events that are still hidden.
+    pub status: Option<Status>,
     pub step: Option<Step>,
     /// The partition and offset that the finding refers to.
     pub place: Option<(TopicPartition, Offset)>,
     pub detail: String,
+}
+
+impl CheckFinding {
+    #[must_use]
+    pub fn is_violation(&self) -> bool {
+        self.status == Some(Status::Violated)
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -148,7 +154,7 @@ impl Recording {
         let course = Course::of(&trace.events);
         let mut beats = find::beats(&trace.events);
         // A step that violates a check is always a key event. The steps of the other problems are already key events.
-        beats.extend(findings.iter().filter(|finding| finding.is_violation).filter_map(|finding| finding.step));
+        beats.extend(findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step));
         beats.sort_unstable();
         beats.dedup();
         let mut partitions = partitions(&trace, &names, expected);
@@ -172,7 +178,7 @@ impl Recording {
             partitions.iter_mut().for_each(|shown| shown.make_room(view, &names));
         }
         let violations: Vec<Step> =
-            findings.iter().filter(|finding| finding.is_violation).filter_map(|finding| finding.step).collect();
+            findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| finding.step).collect();
         let parts = fold::fold(&trace.events, &names, &violations, fold::LINES);
         let groups = end.groups().cloned().collect();
         let end = trace.events.last().map_or(Instant::ZERO, |event| event.at);
@@ -270,7 +276,7 @@ impl Recording {
 
     /// Returns all violated checks with their steps. A check that applies to the whole run is reported at the last step.
     pub fn broken(&self) -> impl Iterator<Item = (Step, &CheckFinding)> {
-        let broken = self.findings.iter().filter(|finding| finding.is_violation);
+        let broken = self.findings.iter().filter(|finding| finding.is_violation());
         broken.map(|finding| (finding.step.unwrap_or(self.last()), finding))
     }
 }
@@ -401,7 +407,7 @@ fn marks(trace: &Trace, names: &Names, findings: &[CheckFinding]) -> Vec<Timelin
         };
         marks.push(TimelineMark { at: event.at, sign });
     }
-    let violated = findings.iter().filter(|finding| finding.is_violation).filter_map(|finding| trace.event(finding.step?));
+    let violated = findings.iter().filter(|finding| finding.is_violation()).filter_map(|finding| trace.event(finding.step?));
     marks.extend(violated.map(|event| TimelineMark { at: event.at, sign: MarkKind::Violation }));
     marks.sort_by_key(|mark| mark.at);
     marks

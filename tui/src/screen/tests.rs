@@ -26,16 +26,14 @@ fn recording() -> Arc<Recording> {
     let findings = vec![
         CheckFinding {
             name: "any-ack-durable".to_owned(),
-            status: "violated".to_owned(),
-            is_violation: true,
+            status: Some(tribunal::check::Status::Violated),
             step: Some(lost.step),
             place: None,
             detail: "offset 4 (E)".to_owned(),
         },
         CheckFinding {
             name: "log-matching".to_owned(),
-            status: "ok".to_owned(),
-            is_violation: false,
+            status: Some(tribunal::check::Status::Ok),
             step: None,
             place: None,
             detail: String::new(),
@@ -317,8 +315,7 @@ fn broken_early() -> Model {
         };
         CheckFinding {
             name: "log-matching".to_owned(),
-            status: "violated".to_owned(),
-            is_violation: true,
+            status: Some(tribunal::check::Status::Violated),
             step: Some(traces::first(&trace.events, is_written).trail.cause),
             place: Some((ORDERS, Offset(offset))),
             detail: "b1 and b2 differ at offset 7".to_owned(),

@@ -18,7 +18,7 @@ const SERIES: Duration = Duration(1_000_000);
 #[must_use]
 pub fn troubles(events: &[Event], findings: &[CheckFinding]) -> Vec<Step> {
     let last = events.last().map_or(Step(0), |event| event.step);
-    let violated = findings.iter().filter(|finding| finding.is_violation);
+    let violated = findings.iter().filter(|finding| finding.is_violation());
     let mut steps: Vec<Step> = violated.map(|finding| finding.step.unwrap_or(last)).collect();
     // Ignore errors before the first record, because clients are still waiting for the cluster to start.
     let opening = fold::opening(events).unwrap_or(Step(0));

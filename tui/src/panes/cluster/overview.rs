@@ -39,7 +39,7 @@ pub(super) fn preferred_rows(model: &Model) -> usize {
     let brokers: Vec<BrokerId> = brokers(&model.view).collect();
     let most = brokers.iter().map(|broker| held(model, *broker).len()).max().unwrap_or(0);
     // Assume 80 columns. On a wider screen, the sentences need fewer rows than this estimate.
-    let words: usize = sentences(model).iter().map(|words| wrapped(words, 76).len()).sum();
+    let words: usize = sentences(model).iter().map(|sentence| wrapped(&sentence.text, 76).len()).sum();
     if let regions @ [_, ..] = regions::of(model) {
         return 1 + regions::preferred_rows(regions) + words;
     }
@@ -51,19 +51,19 @@ pub(super) fn draw(model: &Model, all: &[ListedServer], pane: &mut Pane<'_>) {
     let height = pane.height();
     let words = sentences(model);
     let columns = pane.width() - 4;
-    let needed: i32 = words.iter().map(|words| i32::try_from(wrapped(words, columns).len()).unwrap_or(1)).sum();
+    let needed: i32 = words.iter().map(|sentence| i32::try_from(wrapped(&sentence.text, columns).len()).unwrap_or(1)).sum();
     let below = needed.min(WORDS).min((height / 3).max(1));
     let mut y = if regions::of(model).is_empty() {
         machines(model, all, below, pane)
     } else {
         1 + regions::draw(model, all, &mut pane.part(0, 1, pane.width(), height - 1 - below))
     };
-    for words in &words {
+    for sentence in &words {
         if y >= height {
             break;
         }
-        let style = if words.ends_with('!') { theme::fault() } else { theme::text() };
-        y += pane.prose(2, y, height - y, words.trim_end_matches('!'), style);
+        let style = if sentence.is_problem { theme::fault() } else { theme::text() };
+        y += pane.prose(2, y, height - y, &sentence.text, style);
     }
 }
 

@@ -1,7 +1,7 @@
-//! Describes the state of the cluster in sentences. A sentence that reports a problem ends with a `!` marker, which is not
-//! displayed.
+//! Describes the state of the cluster in sentences.
 
 use tribunal::ids::ProcessId;
+use tribunal::trace::narration::listed;
 use tribunal::trace::view::{ProcessState, ProcessView};
 
 use crate::screen::Model;
@@ -10,53 +10,62 @@ use crate::screen::recording::broker_name;
 /// The maximum number of names listed in a sentence.
 const NAMED: usize = 4;
 
+/// A sentence about the state of the cluster.
+pub(super) struct Statement {
+    pub(super) text: String,
+    pub(super) is_problem: bool,
+}
+
+fn normal(text: String) -> Statement {
+    Statement { text, is_problem: false }
+}
+
+fn problem(text: String) -> Statement {
+    Statement { text, is_problem: true }
+}
+
 /// Returns sentences about network partitions, the leader of the selected partition and the active controller.
-pub(super) fn sentences(model: &Model) -> Vec<String> {
+pub(super) fn sentences(model: &Model) -> Vec<Statement> {
     let mut all = reach(model);
     all.extend(partition(model));
     all.push(controller(model));
     all
 }
 
-/// Joins names as `a`, `a and b` or `a, b and c`.
+/// Joins names as in a sentence. A long list ends with a count: `a, b, c and 2 others`.
 fn list(names: &[String]) -> String {
-    match names {
-        [] => String::new(),
-        [one] => one.clone(),
-        _ if names.len() > NAMED => {
-            let shown = names.get(..NAMED - 1).unwrap_or(&[]);
-            format!("{} and {} others", shown.join(", "), names.len() - shown.len())
-        }
-        [before @ .., last] => format!("{} and {last}", before.join(", ")),
+    match names.get(..NAMED - 1).filter(|_| names.len() > NAMED) {
+        Some(shown) => format!("{} and {} others", shown.join(", "), names.len() - shown.len()),
+        None => listed(names),
     }
 }
 
-fn controller(model: &Model) -> String {
+fn controller(model: &Model) -> Statement {
     let names = &model.recording.names;
     match model.view.quorum_leader() {
-        None => "There is no active controller, so no partition can elect a new leader.!".to_owned(),
+        None => problem("There is no active controller, so no partition can elect a new leader.".to_owned()),
         Some((leader, _)) if model.view.process(leader).is_some_and(ProcessView::is_dead) => {
-            format!("The active controller {} is down, so no partition can elect a new leader.!", names.process(leader))
+            problem(format!("The active controller {} is down, so no partition can elect a new leader.", names.process(leader)))
         }
-        Some((leader, _)) => format!("{} is the active controller, which elects partition leaders.", names.process(leader)),
+        Some((leader, _)) => normal(format!("{} is the active controller, which elects partition leaders.", names.process(leader))),
     }
 }
 
-fn partition(model: &Model) -> Option<String> {
+fn partition(model: &Model) -> Option<Statement> {
     let names = &model.recording.names;
     let shown = model.shown()?;
     let Some(partition) = shown.id.and_then(|id| model.view.partition(id)).filter(|known| known.committed.is_some()) else {
-        return Some(format!("{} has not been created yet.", shown.name));
+        return Some(normal(format!("{} has not been created yet.", shown.name)));
     };
     if partition.is_deleted {
-        return Some(format!("{} has been deleted.", shown.name));
+        return Some(normal(format!("{} has been deleted.", shown.name)));
     }
     let Some(leader) = partition.leader_id() else {
-        return Some(format!("{} has no leader, so clients cannot write to it or read from it.!", shown.name));
+        return Some(problem(format!("{} has no leader, so clients cannot write to it or read from it.", shown.name)));
     };
     if !model.view.is_up(leader) {
         let leader = broker_name(names, leader);
-        return Some(format!("{leader} leads {} but is not running. Writes must wait for a new leader.!", shown.name));
+        return Some(problem(format!("{leader} leads {} but is not running. Writes must wait for a new leader.", shown.name)));
     }
     let is_follower = |broker: &tribunal::BrokerId| *broker != leader;
     let replicas = partition.committed.as_ref().map(|committed| committed.replicas.clone()).unwrap_or_default();
@@ -71,14 +80,14 @@ fn partition(model: &Model) -> Option<String> {
     };
     let leader = broker_name(names, leader);
     Some(match behind.len() {
-        0 => format!("{leader} leads {}; {in_sync}.", shown.name),
-        1 => format!("{leader} leads {}; {in_sync}, and {} is lagging.!", shown.name, named(behind)),
-        _ => format!("{leader} leads {}; {in_sync}, and {} are lagging.!", shown.name, named(behind)),
+        0 => normal(format!("{leader} leads {}; {in_sync}.", shown.name)),
+        1 => problem(format!("{leader} leads {}; {in_sync}, and {} is lagging.", shown.name, named(behind))),
+        _ => problem(format!("{leader} leads {}; {in_sync}, and {} are lagging.", shown.name, named(behind))),
     })
 }
 
 /// Returns sentences that describe the network partitions. Processes with the same unreachable peers share a sentence.
-fn reach(model: &Model) -> Vec<String> {
+fn reach(model: &Model) -> Vec<Statement> {
     let names = |all: &[ProcessId]| -> String {
         list(&all.iter().map(|process| model.recording.names.process(*process).into_owned()).collect::<Vec<_>>())
     };
@@ -107,5 +116,5 @@ fn reach(model: &Model) -> Vec<String> {
             shown.push(group);
         }
     }
-    shown.iter().map(|(of, from)| format!("{} cannot reach {}.!", names(of), names(from))).collect()
+    shown.iter().map(|(of, from)| problem(format!("{} cannot reach {}.", names(of), names(from)))).collect()
 }

@@ -11,8 +11,65 @@ use super::super::put::{Pane, width};
 use super::{GroupContext, is_dead};
 use crate::screen::theme;
 
-/// The state label for an external client, whose events are not in the trace.
-const OUTSIDE: &str = "external";
+/// The value in a member's state column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum MemberState {
+    Stable,
+    Joining,
+    Rejoining,
+    Syncing,
+    Revoking,
+    Waiting,
+    Behind,
+    NotStarted,
+    ShutDown,
+    NotMember,
+    /// An external client, whose events are not in the trace.
+    External,
+    /// The coordinator has removed the member, but the consumer has not found out yet.
+    RemovedUnaware,
+    /// The coordinator has a member that no consumer corresponds to.
+    Orphaned,
+    Unreachable,
+    Paused,
+    Down,
+    DownNotRemoved,
+}
+
+impl MemberState {
+    fn label(self) -> &'static str {
+        match self {
+            Self::Stable => "stable",
+            Self::Joining => "joining",
+            Self::Rejoining => "rejoining",
+            Self::Syncing => "syncing",
+            Self::Revoking => "revoking",
+            Self::Waiting => "waiting",
+            Self::Behind => "behind",
+            Self::NotStarted => "not started",
+            Self::ShutDown => "shut down",
+            Self::NotMember => "not a member",
+            Self::External => "external",
+            Self::RemovedUnaware => "not a member ≠",
+            Self::Orphaned => "no consumer ≠",
+            Self::Unreachable => "unreachable",
+            Self::Paused => "‖ paused",
+            Self::Down => "✖ down",
+            Self::DownNotRemoved => "✖ down, not removed",
+        }
+    }
+
+    fn style(self) -> Style {
+        match self {
+            Self::Stable | Self::NotStarted | Self::ShutDown | Self::NotMember | Self::External => theme::dim(),
+            Self::Joining | Self::Rejoining | Self::Syncing => theme::text(),
+            Self::Revoking | Self::Waiting | Self::Behind => theme::leader(),
+            Self::RemovedUnaware | Self::Orphaned | Self::Unreachable | Self::Paused | Self::Down | Self::DownNotRemoved => {
+                theme::fault()
+            }
+        }
+    }
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct MemberRow {
@@ -21,17 +78,19 @@ pub(super) struct MemberRow {
     epoch: (String, Style),
     current: String,
     target: String,
-    state: (String, Style),
+    state: MemberState,
 }
 
 impl MemberRow {
     /// Returns whether the consumer's state is normal for a member of a stable group.
     pub(super) fn is_as_planned(&self) -> bool {
-        self.is_quiet() || matches!(self.state.0.as_str(), "revoking" | "waiting" | "behind" | "syncing" | "rejoining")
+        use MemberState::{Behind, Rejoining, Revoking, Syncing, Waiting};
+        self.is_quiet() || matches!(self.state, Revoking | Waiting | Behind | Syncing | Rejoining)
     }
 
     fn is_quiet(&self) -> bool {
-        matches!(self.state.0.as_str(), "stable" | OUTSIDE | "not a member" | "not started" | "shut down")
+        use MemberState::{External, NotMember, NotStarted, ShutDown, Stable};
+        matches!(self.state, Stable | External | NotMember | NotStarted | ShutDown)
     }
 }
 
@@ -112,7 +171,7 @@ fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
             epoch: (ctx.group.epoch.to_string(), theme::text()),
             current: assigned.clone(),
             target: assigned,
-            state: (OUTSIDE.to_owned(), theme::dim()),
+            state: MemberState::External,
         };
     }
     MemberRow {
@@ -121,7 +180,7 @@ fn member_row(ctx: &GroupContext<'_>, member: &MemberView) -> MemberRow {
         epoch: ("—".to_owned(), theme::dim()),
         current: "—".to_owned(),
         target: partitions_words(&member.target, names),
-        state: ("no consumer ≠".to_owned(), theme::fault()),
+        state: MemberState::Orphaned,
     }
 }
 
@@ -131,37 +190,35 @@ fn shown_id(id: &str, member: Option<&MemberView>) -> String {
     instance.map_or_else(|| id.to_owned(), |instance| format!("{instance}: {id}"))
 }
 
-/// Returns the state label of a member. Faults take priority over rebalance states.
-fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> (String, Style) {
-    let (fault, text) = (theme::fault(), theme::text());
-    let word = |words: &str, style: Style| (words.to_owned(), style);
+/// Returns the state of a member. Faults take priority over rebalance states.
+fn state(ctx: &GroupContext<'_>, view: &View, consumer: &ConsumerView, member: Option<&MemberView>) -> MemberState {
     let process = view.process(consumer.process).map(|known| known.state).unwrap_or_default();
     match process {
-        ProcessState::Stopped => return word("shut down", theme::dim()),
-        _ if is_dead(view, consumer.process) && member.is_some() => return word("✖ down, not removed", fault),
-        _ if is_dead(view, consumer.process) => return word("✖ down", fault),
-        ProcessState::Paused => return word("‖ paused", fault),
-        ProcessState::NotStarted => return word("not started", theme::dim()),
+        ProcessState::Stopped => return MemberState::ShutDown,
+        _ if is_dead(view, consumer.process) && member.is_some() => return MemberState::DownNotRemoved,
+        _ if is_dead(view, consumer.process) => return MemberState::Down,
+        ProcessState::Paused => return MemberState::Paused,
+        ProcessState::NotStarted => return MemberState::NotStarted,
         ProcessState::Up | ProcessState::Down(_) | ProcessState::Halted => {}
     }
     if ctx.group.coordinator.is_some_and(|coordinator| is_cut(view, consumer.process, coordinator)) {
-        return word("unreachable", fault);
+        return MemberState::Unreachable;
     }
     let Some(member) = member else {
         // The coordinator has removed the member. The consumer finds out from its next heartbeat response.
-        return if consumer.is_in() { word("not a member ≠", fault) } else { word("not a member", theme::dim()) };
+        return if consumer.is_in() { MemberState::RemovedUnaware } else { MemberState::NotMember };
     };
     let has_to_revoke = consumer.owns.iter().any(|owned| !member.target.contains(owned));
     let is_waiting = member.target.iter().any(|target| !consumer.owns.contains(target));
     match ctx.group.state {
-        _ if consumer.member.is_none() => word("joining", text),
-        Some(GroupState::PreparingRebalance) => word("rejoining", text),
-        Some(GroupState::CompletingRebalance) => word("syncing", text),
+        _ if consumer.member.is_none() => MemberState::Joining,
+        Some(GroupState::PreparingRebalance) => MemberState::Rejoining,
+        Some(GroupState::CompletingRebalance) => MemberState::Syncing,
         // Check revocation first, because a member receives new partitions only after it has revoked the old ones (KIP-848).
-        _ if has_to_revoke => word("revoking", theme::leader()),
-        _ if is_waiting => word("waiting", theme::leader()),
-        _ if consumer.epoch != ctx.group.epoch => word("behind", theme::leader()),
-        _ => word("stable", theme::dim()),
+        _ if has_to_revoke => MemberState::Revoking,
+        _ if is_waiting => MemberState::Waiting,
+        _ if consumer.epoch != ctx.group.epoch => MemberState::Behind,
+        _ => MemberState::Stable,
     }
 }
 
@@ -230,13 +287,13 @@ pub(super) fn draw(now: &[MemberRow], before: &[MemberRow], rows: usize, pane: &
 fn others(rest: &[MemberRow]) -> String {
     let mut counts: Vec<(&MemberRow, usize)> = Vec::new();
     for shown in rest {
-        match counts.iter_mut().find(|(known, _)| known.state.0 == shown.state.0) {
+        match counts.iter_mut().find(|(known, _)| known.state == shown.state) {
             Some((_, count)) => *count += 1,
             None => counts.push((shown, 1)),
         }
     }
     counts.sort_by_key(|(shown, count)| (shown.is_quiet(), std::cmp::Reverse(*count)));
-    let states: Vec<String> = counts.iter().map(|(shown, count)| format!("{count} {}", shown.state.0)).collect();
+    let states: Vec<String> = counts.iter().map(|(shown, count)| format!("{count} {}", shown.state.label())).collect();
     format!("+{}: {}", counted(rest.len(), "member"), states.join(", "))
 }
 
@@ -250,7 +307,7 @@ fn pieces(shown: &MemberRow, grid: &MemberColumns, columns: i32) -> Vec<ClusterP
         ClusterPiece::new(grid.epoch, 7, format!("{:>6}", shown.epoch.0), shown.epoch.1),
         ClusterPiece::new(grid.current, current, ending(&shown.current, current), theme::text()),
         ClusterPiece::new(grid.target, target, ending(&shown.target, target), quiet(is_moving)),
-        ClusterPiece::new(grid.state, columns - grid.state, shown.state.0.as_str(), shown.state.1),
+        ClusterPiece::new(grid.state, columns - grid.state, shown.state.label(), shown.state.style()),
     ]
 }
 
@@ -273,15 +330,16 @@ mod tests {
 
     #[test]
     fn members_without_a_row_are_counted_by_state() {
-        let row = |state: &str| MemberRow {
+        let row = |state| MemberRow {
             sign: ('A', theme::text()),
             name: "c1".to_owned(),
             epoch: ("1".to_owned(), theme::text()),
             current: "—".to_owned(),
             target: "—".to_owned(),
-            state: (state.to_owned(), theme::text()),
+            state,
         };
-        let rest = ["stable", "stable", "joining", "✖ down", "joining"].map(row);
+        let rest =
+            [MemberState::Stable, MemberState::Stable, MemberState::Joining, MemberState::Down, MemberState::Joining].map(row);
         assert_eq!(others(&rest), "+5 members: 2 joining, 1 ✖ down, 2 stable");
     }
 }

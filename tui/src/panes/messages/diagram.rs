@@ -9,7 +9,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
-use tribunal::event::{Event, Fact, Mark, NetworkFact, ReplicaFact, event_at};
+use tribunal::event::{Event, Fact, FaultFact, Mark, NetworkFact, ReplicaFact, event_at};
 use tribunal::ids::{ProcessId, Step};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::Names;
@@ -292,9 +292,11 @@ impl<'a> DiagramWindow<'a> {
         let notes: Vec<Note> = kinds.filter_map(|events| self.note(events, lanes)).collect();
         let world = group.events.iter().find(|event| event.process == ProcessId::World);
         if let (Some(world), true) = (world, notes.is_empty()) {
-            let words = label::event(world, self.words()).into_iter().next().unwrap_or_default();
-            // A fault's text starts with its time, which the row already shows.
-            let words = words.strip_prefix(&format!("{} ", world.at)).unwrap_or(&words);
+            let words = match &world.fact {
+                // The full text of a fault starts with its time, which the row already shows.
+                Fact::Fault(FaultFact::FaultStruck { fault, .. }) => self.names.fault_in_short(*fault),
+                _ => label::event(world, self.words()).into_iter().next().unwrap_or_default(),
+            };
             return RowContent::World(format!("{} {words}", label::mark(world, self.words()).sign()));
         }
         RowContent::Events(notes)
