@@ -42,8 +42,8 @@ impl Outcome {
     /// only if the outcome has a client summary.
     #[must_use]
     pub fn conclusion(&self, scenario: &Scenario) -> String {
-        let variant = scenario.rule().map(|rule| format!(" (variant `{}`)", rule.name)).unwrap_or_default();
-        let name = format!("{}{variant}", scenario.name);
+        let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
+        let name = format!("{}{alternative}", scenario.name);
         let violated: Vec<&str> = self.checks.iter().filter(|check| is_violated(check)).map(|check| check.name).collect();
         let lost = self.account.as_ref().and_then(lost_records);
         let expected = scenario.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();

@@ -9,7 +9,7 @@ use tribunal::scenario::{LESSONS, Scenario, stories};
 /// The seeds to try in addition to the scenario's own seed.
 const SEEDS: [u64; 2] = [101, 102];
 
-/// Returns the runs whose answers are compared, covering other seeds, the scenario's variants, and the settings that its guide
+/// Returns the runs whose answers are compared, covering other seeds, the scenario's alternatives, and the settings that its guide
 /// suggests.
 fn runs(scenario: &Scenario) -> Vec<(Scenario, u64)> {
     let rules = scenario.rules.iter().map(|rule| &rule.set);

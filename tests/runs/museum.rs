@@ -1,4 +1,4 @@
-//! Tests that every museum exhibit produces its documented result and that its variants behave as expected.
+//! Tests that every museum exhibit produces its documented result and that its alternatives behave as expected.
 
 use tribunal::choice::Luck;
 use tribunal::event::{ClientFact, Event, Fact};
@@ -80,7 +80,7 @@ fn the_next_transaction_commits_the_late_order_of_t1() {
     assert!(wrong.iter().any(|wrong| wrong.contains(is_committed)), "{wrong:#?}");
 }
 
-/// An exhibit about a protocol rule or a configuration must fail as written and pass with at least one of its variants.
+/// An exhibit about a protocol rule or a configuration must fail as written and pass with at least one of its alternatives.
 #[test]
 fn every_exhibit_is_what_its_kind_says_and_can_be_understood() {
     for (name, scenario) in exhibits() {

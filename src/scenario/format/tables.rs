@@ -91,7 +91,7 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
         may("choices", Shape::Tables(&CHOICE), "Random choices with a fixed outcome."),
         may("vary", Shape::Tables(&VARY), "Settings whose values are chosen randomly for each seed."),
         may("expect", Shape::Table(&EXPECT), "The expected result with the settings in the file."),
-        may("rules", Shape::Tables(&RULE), "Variants of the scenario, each with different settings and its own expected result."),
+        may("rules", Shape::Tables(&RULE), "Alternative versions of the scenario, each with different settings and its own expected result."),
         may("guide", Shape::Tables(&GUIDE), "The stops of the lesson's guide."),
     ],
 };
@@ -227,10 +227,10 @@ pub(in crate::scenario) const EXPECT: TableSpec = TableSpec {
 
 pub(in crate::scenario) const RULE: TableSpec = TableSpec {
     title: "[[rules]]",
-    doc: "A variant of the scenario, with different settings and its own expected result.",
+    doc: "An alternative version of the scenario, with different settings and its own expected result.",
     keys: &[
-        must("name", Shape::Text, "The variant's name."),
-        must("set", Shape::Settings, "The variant's settings, in the syntax of --set."),
+        must("name", Shape::Text, "The alternative's name."),
+        must("set", Shape::Settings, "The alternative's settings, in the syntax of --set."),
         may("violated", CHECK_NAMES, "The checks that must be violated."),
         may("may-violate", CHECK_NAMES, "The checks that are allowed to be violated."),
         may("holds", CHECK_NAMES, HOLDS),

@@ -81,7 +81,7 @@ pub struct Scenario {
     pub vary: Vec<Vary>,
     /// The expected result when no settings are overridden.
     pub expect: Expectation,
-    /// The scenario's variants (`[[rules]]`).
+    /// The scenario's alternatives (`[[rules]]`).
     pub rules: Vec<RuleBlock>,
     /// The stops of the guide, in file order.
     pub guide: Vec<MomentSpec>,
@@ -93,7 +93,7 @@ pub struct Scenario {
     pub text: String,
     /// The name of the scenario's file.
     pub file: String,
-    /// The settings from `--set` or from a variant, which override the source text.
+    /// The settings from `--set` or from an alternative, which override the source text.
     pub settings: Vec<(String, String)>,
 }
 
@@ -322,11 +322,11 @@ pub enum Comparison {
     More,
 }
 
-/// A variant of a scenario (an entry of `[[rules]]`), with different settings and its own expected result.
+/// An alternative version of a scenario (an entry of `[[rules]]`), with different settings and its own expected result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RuleBlock {
     pub name: String,
-    /// The variant's settings, in the syntax of `--set`.
+    /// The alternative's settings, in the syntax of `--set`.
     pub set: Vec<(String, String)>,
     pub expect: Expectation,
 }

@@ -1,4 +1,4 @@
-//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines a variant with
+//! Parses the expected results. `[expect]` applies to the unmodified scenario, and each `[[rules]]` entry defines an alternative with
 //! different settings.
 
 use crate::check::CLAIMS;
@@ -25,7 +25,7 @@ const fn check_names() -> [&'static str; CLAIMS.len()] {
 
 impl Scenario {
     /// Returns the expectation for a run with `settings`. Without settings, the result is `[expect]`. Otherwise, it is the
-    /// expectation of the variant that has the same settings in any order, or `None` if no variant matches.
+    /// expectation of the alternative that has the same settings in any order, or `None` if no alternative matches.
     #[must_use]
     pub fn judged_by(&self, settings: &[(String, String)]) -> Option<&Expectation> {
         if settings.is_empty() {
@@ -34,7 +34,7 @@ impl Scenario {
         self.rule_of(settings).map(|rule| &rule.expect)
     }
 
-    /// Returns the variant whose `set` equals the scenario's current settings.
+    /// Returns the alternative whose `set` equals the scenario's current settings.
     #[must_use]
     pub fn rule(&self) -> Option<&RuleBlock> {
         self.rule_of(&self.settings)
@@ -60,19 +60,19 @@ pub(in crate::scenario) fn expectation(item: Option<&KeyItem<'_>>) -> Read<Expec
     Ok(expectation)
 }
 
-/// A variant, and its settings with their source locations.
+/// An alternative, and its settings with their source locations.
 pub(in crate::scenario) struct RuleTable<'a> {
     pub block: RuleBlock,
     pub set: Vec<Given<'a>>,
 }
 
-/// Parses `[[rules]]`. The caller checks that each variant's settings can be applied.
+/// Parses `[[rules]]`. The caller checks that each alternative's settings can be applied.
 pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable<'a>>> {
     let mut rules: Vec<RuleTable<'a>> = Vec::new();
     for table in root.tables("rules", &RULE)? {
         let name = table.need("name");
         if rules.iter().any(|rule| rule.block.name == name.written()) {
-            return Err(name.bad(format!("duplicate variant name \"{}\"", name.written())));
+            return Err(name.bad(format!("duplicate alternative name \"{}\"", name.written())));
         }
         let item = table.need("set");
         let set: Vec<Given<'a>> = item.entries()?.into_iter().map(Given::from_entry).collect::<Read<_>>()?;
@@ -80,9 +80,9 @@ pub(in crate::scenario) fn rules<'a>(root: &ReadTable<'a>) -> Read<Vec<RuleTable
             return Err(item.bad("`set` must not be empty").help("use [expect] for the unmodified scenario"));
         }
         let pairs: Vec<_> = set.iter().map(Given::pair).collect();
-        // A run's expectation is looked up by its settings, so two variants must not have the same settings.
+        // A run's expectation is looked up by its settings, so two alternatives must not have the same settings.
         if let Some(other) = rules.iter().find(|rule| sorted(&rule.block.set) == sorted(&pairs)) {
-            return Err(item.bad(format!("the variant \"{}\" already has the same settings", other.block.name)));
+            return Err(item.bad(format!("the alternative \"{}\" already has the same settings", other.block.name)));
         }
         let block = RuleBlock { name: name.written().to_owned(), set: pairs, expect: names(&table)? };
         table.close();

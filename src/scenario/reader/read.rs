@@ -169,9 +169,9 @@ fn read_parts(text: &str, file: &str, settings: &[(String, String)], tries_all: 
     Ok(scenario)
 }
 
-/// Validates the scenario with each of its alternatives: the variants, the guide's `try` settings and the values in `[[vary]]`.
+/// Validates the scenario with each set of other settings: the alternatives, the guide's `try` settings and the values in `[[vary]]`.
 fn try_all<'a>(root: &ReadTable<'a>, rules: &[RuleTable<'a>], values: &[Given<'a>]) -> Read<()> {
-    // A variant applies only to a run with its settings, but its errors should be reported immediately.
+    // An alternative applies only to a run with its settings, but its errors should be reported immediately.
     for rule in rules {
         assemble(root, &Settings::new(&rule.set, root)?, rules)?;
     }

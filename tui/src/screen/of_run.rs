@@ -71,7 +71,7 @@ impl Recording {
     }
 }
 
-/// Returns the settings that would have prevented the first violation that a setting can fix. The scenario's own passing variants
+/// Returns the settings that would have prevented the first violation that a setting can fix. The scenario's own passing alternatives
 /// come first, because the other suggestions are derived from the cause of the loss and have not been tested.
 fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remedies {
     let violated = || checks.iter().filter(|check| check.status == Status::Violated);
@@ -84,7 +84,7 @@ fn remedies(scenario: &Scenario, trace: &Trace, checks: &[CheckResult]) -> Remed
     for rule in scenario.rules.iter().filter(|rule| rule.expect.violated.is_empty()) {
         let settings: Vec<String> = rule.set.iter().map(|(key, value)| format!("{key}={value}")).collect();
         let known = derived.iter().position(|suggestion| suggestion.settings == settings).map(|index| derived.remove(index));
-        all.push(known.unwrap_or_else(|| Suggestion::new(settings, "a variant of this scenario")));
+        all.push(known.unwrap_or_else(|| Suggestion::new(settings, "an alternative in this scenario")));
     }
     let at = at.filter(|_| all.is_empty());
     all.extend(derived);

@@ -8,7 +8,7 @@ use tribunal::trial::what_if::{Argument, Change};
 use super::Model;
 use super::recording::MarkKind;
 
-/// The maximum number of changes that the menu suggests in addition to the verdict's fixes and the scenario's variants.
+/// The maximum number of changes that the menu suggests in addition to the verdict's fixes and the scenario's alternatives.
 const OFFERED: usize = 5;
 /// The maximum number of keys that are listed as completions.
 const LISTED: usize = 5;
@@ -122,7 +122,7 @@ struct SettingCandidate {
 }
 
 impl Model {
-    /// Returns the changes to suggest. The verdict's fixes come first, followed by the scenario's variants and the settings that
+    /// Returns the changes to suggest. The verdict's fixes come first, followed by the scenario's alternatives and the settings that
     /// are relevant at the cursor.
     pub(super) fn settings_to_try(&self) -> Vec<Change> {
         let Some(scenario) = self.recording.scenario.as_deref() else { return Vec::new() };
@@ -135,7 +135,7 @@ impl Model {
             add(&mut all, scenario, &pairs(&remedy.settings), Some(&remedy.reason));
         }
         for rule in &scenario.rules {
-            add(&mut all, scenario, &rule.set, Some("a variant of this scenario"));
+            add(&mut all, scenario, &rule.set, Some("an alternative in this scenario"));
         }
         let here = self.recording.trace.event(self.cursor()).map_or(SettingSubject::Writing, |event| subject(&event.fact));
         let mut candidates = self.candidates(scenario);

@@ -15,16 +15,16 @@ use super::super::problem::Problem;
 pub(super) struct Exhibit {
     /// The name of the exhibit's scenario file.
     pub name: &'static str,
-    /// The original scenario, with no variant applied.
+    /// The original scenario, with no alternative applied.
     pub scenario: Scenario,
-    /// The original run, followed by one run for each variant.
+    /// The original run, followed by one run for each alternative.
     pub shown: Vec<ShownRule>,
 }
 
 pub(super) struct ShownRule {
-    /// The name of the variant, or `None` for the original run.
+    /// The name of the alternative, or `None` for the original run.
     pub rule: Option<String>,
-    /// The scenario with the variant applied.
+    /// The scenario with the alternative applied.
     pub scenario: Scenario,
     /// The outcome of the run, including its trace.
     pub outcome: Outcome,
@@ -42,7 +42,7 @@ pub(super) struct Many {
 }
 
 impl Exhibit {
-    /// Runs the original scenario and each of its variants. If `seeds` is given, also repeats each run with those seeds.
+    /// Runs the original scenario and each of its alternatives. If `seeds` is given, also repeats each run with those seeds.
     pub(super) fn run(name: &'static str, text: &'static str, seeds: Option<&Range<u64>>) -> Result<Self, Problem> {
         let scenario = Scenario::read(text, &format!("{name}.toml"))?;
         let mut shown = vec![ShownRule::of(None, scenario.clone(), seeds)?];
@@ -109,7 +109,7 @@ impl ShownRule {
         expected.iter().map(count).collect::<Vec<_>>().join(", ")
     }
 
-    /// Describes the result of a variant. A variant may fix only some checks, so other checks can still be violated.
+    /// Describes the result of an alternative. An alternative may fix only some checks, so other checks can still be violated.
     fn rule_result(&self, violated: &[&CheckResult]) -> String {
         if violated.is_empty() {
             return "passed".to_owned();
@@ -126,7 +126,7 @@ impl ShownRule {
         at.map_or_else(String::new, |at| format!(" at step {} ({at})", step.0))
     }
 
-    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, a variant must pass with every
+    /// Returns the ways in which the run differs from the scenario's expectations. With `--seeds`, an alternative must pass with every
     /// seed. The original failure does not have to occur with every seed, because random latencies may prevent it.
     pub(super) fn differences(&self) -> Vec<String> {
         let mut wrong = differences(&self.scenario, &self.outcome);

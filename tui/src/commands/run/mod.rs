@@ -59,7 +59,7 @@ pub(crate) struct Run {
     /// Treat warnings as failures.
     #[arg(long)]
     strict: bool,
-    /// Also run each of the scenario's variants (`[[rules]]`).
+    /// Also run each of the scenario's alternatives (`[[rules]]`).
     #[arg(long)]
     rules: bool,
 }

@@ -115,9 +115,9 @@ impl Report<'_> {
     /// `explains_defaults` adds a note about a default that differs from Kafka's, for the author of the scenario.
     fn print_heading(&self, explains_defaults: bool) -> Result<(), Problem> {
         let scenario = self.scenario;
-        let variant = scenario.rule().map(|rule| format!(" (variant `{}`)", rule.name)).unwrap_or_default();
+        let alternative = scenario.rule().map(|rule| format!(" (alternative `{}`)", rule.name)).unwrap_or_default();
         let colon = if scenario.story.is_empty() { "" } else { ":" };
-        self.printer.text(Color::Plain, &format!("{}{variant}{colon} {}", scenario.name, scenario.story))?;
+        self.printer.text(Color::Plain, &format!("{}{alternative}{colon} {}", scenario.name, scenario.story))?;
         self.printer.text(Color::Faint, &setup(scenario, self.outcome.seed, explains_defaults))
     }
 

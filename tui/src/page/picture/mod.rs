@@ -37,7 +37,7 @@ pub struct PictureReply {
     pub title: String,
     /// The choices parsed from the URL.
     pub choice: PictureChoice,
-    /// The names of the variants that the user can choose.
+    /// The names of the alternatives that the user can choose.
     pub rules: Vec<String>,
     pub topics: Vec<String>,
     pub topic: String,
@@ -120,7 +120,7 @@ pub fn answer(request: &PictureRequest) -> Result<PictureReply, PageError> {
     })
 }
 
-/// Returns the variants of a scenario with their names.
+/// Returns the alternatives of a scenario with their names.
 fn rules(story: &Scenario, choice: &PictureChoice) -> Vec<(String, Settings)> {
     if choice.story.is_none() {
         return vec![("acks=all".to_owned(), vec![("producer.p1.acks".to_owned(), "all".to_owned())])];
