@@ -7,24 +7,23 @@ Tribunal is a deterministic simulator of Apache Kafka. It runs brokers and clien
 crashes, network partitions, clock skew and disk faults, and checks which guarantees held.
 A run is determined by its scenario and its seed, so every failure can be replayed.";
 
-/// The heading of each task, and its commands.
-const TASKS: [(&str, &[&str]); 6] = [
-    ("Learn Kafka", &["book", "learn", "museum", "shell"]),
-    ("Run a scenario", &["run", "watch", "open", "schema"]),
-    ("Test an application", &["test", "serve", "replay"]),
-    ("Search for failures", &["explore", "merge", "shrink"]),
-    ("Investigate a run", &["explain", "dump", "export"]),
-    ("Check and compare runs", &["check", "diff", "verify"]),
+/// The heading of each task, with the name and summary of its commands. The full help of a command is the doc comment of its type.
+const TASKS: [(&str, &[(&str, &str)]); 6] = [
+("Learn Kafka", &[("book", "Read the book"), ("learn", "Take the course, with automatically graded exercises"), ("museum", "Replay well-known Kafka failures, with and without their fixes"), ("shell", "Use Kafka's command-line tools on three simulated brokers")]),
+("Run a scenario", &[("run", "Run a scenario and report what happened"), ("watch", "Step through a run in the terminal, forward and backward"), ("open", "Step through a run in the browser"), ("schema", "Print the JSON Schema of the scenario format")]),
+("Test an application", &[("test", "Run your application under faults and check its records"), ("serve", "Start a cluster that real Kafka clients can connect to"), ("replay", "Replay a session of `serve` or `test` without the applications")]),
+("Search for failures", &[("explore", "Run a scenario with many seeds and list the distinct failures"), ("merge", "Combine the results of searches from several machines"), ("shrink", "Reduce a failing run to a minimal scenario")]),
+("Investigate a run", &[("explain", "Print the chain of events that caused a step"), ("dump", "Print a broker's segments, indexes and checkpoints at a step"), ("export", "Export a run as an image, an animation or a Perfetto trace")]),
+("Check and compare runs", &[("check", "Check a saved trace or a Jepsen history"), ("diff", "Print the first event at which two traces differ"), ("verify", "Verify that a scenario runs deterministically")]),
 ];
 
 /// Replaces clap's flat list of commands with a list for each task.
 pub(super) fn grouped(program: Command) -> Command {
     let mut commands = String::new();
-    for (task, names) in TASKS {
+    for (task, summaries) in TASKS {
         commands += &format!("{task}:\n");
-        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            commands +=
-                &format!("  {:<8} {}\n", command.get_name(), command.get_about().map(ToString::to_string).unwrap_or_default());
+        for (name, summary) in summaries {
+            commands += &format!("  {name:<8} {summary}\n");
         }
         commands.push('\n');
     }
@@ -44,7 +43,7 @@ mod tests {
     fn every_command_belongs_to_exactly_one_task() {
         let program = crate::commands::Arguments::command();
         let mut commands: Vec<&str> = program.get_subcommands().map(Command::get_name).collect();
-        let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+        let mut listed: Vec<&str> = TASKS.iter().flat_map(|(_, commands)| commands.iter().map(|(name, _)| *name)).collect();
         commands.sort_unstable();
         listed.sort_unstable();
         assert_eq!(listed, commands);

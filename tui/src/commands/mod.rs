@@ -46,43 +46,24 @@ struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum ProgramCommand {
-    /// Run a scenario and report what happened
     Run(run::Run),
-    /// Step through a run in the terminal, forward and backward
     Watch(watch::Watch),
-    /// Step through a run in the browser
     Open(open::Open),
-    /// Print the chain of events that caused a step
     Explain(explain::Explain),
-    /// Export a run as an image, an animation or a Perfetto trace
     Export(export::Export),
-    /// Run a scenario with many seeds and list the distinct failures
     Explore(explore::Explore),
-    /// Combine the results of searches from several machines
     Merge(merge::Merge),
-    /// Reduce a failing run to a minimal scenario
     Shrink(shrink::Shrink),
-    /// Replay well-known Kafka failures, with and without their fixes
     Museum(museum::Museum),
-    /// Print a broker's segments, indexes and checkpoints at a step
     Dump(dump::Dump),
-    /// Check a saved trace or a Jepsen history
     Check(check::CheckTrace),
-    /// Print the first event at which two traces differ
     Diff(diff::Diff),
-    /// Verify that a scenario runs deterministically
     Verify(verify::Verify),
-    /// Use Kafka's command-line tools on three simulated brokers
     Shell(shell::Shell),
-    /// Start a cluster that real Kafka clients can connect to
     Serve(serve::Serve),
-    /// Run your application under faults and check its records
     Test(test::Test),
-    /// Replay a session of `serve` or `test` without the applications
     Replay(replay::ReplaySession),
-    /// Read the book
     Book(book::Book),
-    /// Take the course, with automatically graded exercises
     Learn(learn::Learn),
     /// Print the JSON Schema of the scenario format
     Schema,

@@ -181,7 +181,8 @@ struct UnderTest {
 /// The verdict for one cluster.
 struct Told {
     is_met: bool,
-    text: String,
+    rows: String,
+    conclusion: String,
     json: serde_json::Value,
 }
 
@@ -287,7 +288,7 @@ impl Test {
         under.seen.borrow_mut().end_of_command();
         under.settle(&end);
         let told = self.judge(&mut under, (scenario, wanted), Vec::new(), (round.seed, end, took));
-        output::line(&if self.json { told.json.to_string() } else { told.text })?;
+        output::line(&if self.json { told.json.to_string() } else { format!("{}\n{}", told.rows, told.conclusion) })?;
         self.keep(&mut under.live, round, told.is_met)?;
         Ok(told.is_met)
     }
@@ -390,8 +391,8 @@ impl Test {
             allowed,
             never_connected,
         };
-        let text = notes.iter().map(|note| format!("note: {note}\n")).chain([report.text()]).collect();
-        Told { is_met: report.is_met(), text, json: report.json(seed, &notes) }
+        let rows = notes.iter().map(|note| format!("note: {note}\n")).chain([report.rows()]).collect();
+        Told { is_met: report.is_met(), rows, conclusion: report.conclusion(), json: report.json(seed, &notes) }
     }
 
     /// Writes the `--record` and `--session` files if this is the run to save.

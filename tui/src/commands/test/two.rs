@@ -150,8 +150,7 @@ impl TwoTests {
         }
         for (name, told) in named() {
             // Indent each cluster's verdict, so that only the last line starts with a verdict, which covers both clusters.
-            let (rows, verdict) = told.text.rsplit_once("\n\n").unwrap_or(("", &told.text));
-            output::line(&format!("\n{name}\n{}\n  {:<10} {verdict}", rows.trim_start_matches('\n'), "verdict"))?;
+            output::line(&format!("\n{name}\n{}\n  {:<10} {}", told.rows.trim_matches('\n'), "verdict", told.conclusion))?;
         }
         output::line(&if reasons.is_empty() {
             "\nPASSED: the test passed in both clusters".to_owned()

@@ -91,7 +91,7 @@ impl Report<'_> {
         }
     }
 
-    pub(super) fn text(&self) -> String {
+    pub(super) fn rows(&self) -> String {
         let Findings {
             stored,
             written,
@@ -167,16 +167,18 @@ impl Report<'_> {
         if !errors.is_empty() {
             row("errors", &listed(errors));
         }
+        text
+    }
+
+    /// Returns the last line of the report, which starts with `PASSED` or `FAILED`.
+    pub(super) fn conclusion(&self) -> String {
         let mut reasons = self.reasons();
         match self.end {
             End::Interrupted => reasons.insert(0, "the test was interrupted"),
             _ if !self.end.is_success() => reasons.insert(0, "the application failed"),
             _ => {}
         }
-        let verdict =
-            if reasons.is_empty() { format!("PASSED: {}", self.praise()) } else { format!("FAILED: {}", reasons.join("; ")) };
-        let _ = write!(text, "\n{verdict}");
-        text
+        if reasons.is_empty() { format!("PASSED: {}", self.praise()) } else { format!("FAILED: {}", reasons.join("; ")) }
     }
 
     /// Returns the report as JSON. Other programs depend on the keys.
