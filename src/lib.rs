@@ -180,7 +180,7 @@ pub use time::{Duration, Instant};
 #[doc(inline)]
 pub use trace::{Names, Trace};
 #[doc(inline)]
-pub use trial::batch::{Batch, Failure, run_seeds};
+pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
 #[doc(inline)]
 pub use trial::explore::Plan;
 #[doc(inline)]

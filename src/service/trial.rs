@@ -10,7 +10,7 @@ use std::sync::Once;
 use super::host::{self, Ended};
 use super::program::ProgramEnd;
 use super::{Ending, Env, Service};
-use crate::check::account::applications::{Applications, Findings};
+use crate::check::account::applications::{Applications, Compared, Findings};
 use crate::check::{CustomCheck, Watched};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::config::nearest;
@@ -20,7 +20,7 @@ use crate::scenario::{Scenario, ServiceSpec};
 use crate::sim::host::RunOptions;
 use crate::time::{Duration, Instant};
 use crate::trace::Recorder;
-use crate::trial::batch::{Batch, Failure, NOTHING_TESTED, has_own_case};
+use crate::trial::batch::{Batch, Failure, FailureKind, check_failure, has_own_case};
 use crate::trial::explore::{Plan, explore};
 use crate::trial::{Outcome, failures, judge, miscounts, output_folder};
 
@@ -52,6 +52,8 @@ pub struct ServiceOutcome {
     pub findings: Findings,
     /// What the verdict is made of; empty if everything held.
     pub failures: Vec<Failure>,
+    /// The kind of each entry in `failures`, in the same order.
+    pub failure_kinds: Vec<FailureKind>,
 }
 
 impl ServiceTrial {
@@ -178,11 +180,6 @@ impl ServiceTrial {
         Some(Failure { seed, check: "repeatable", detail })
     }
 
-    /// Whether a service never waited. It keeps its thread for ever, so nobody runs that seed again.
-    pub(crate) fn is_stuck(failure: &Failure) -> bool {
-        failure.check == SERVICE && !failure.detail.contains("panicked") && !failure.detail.contains("error")
-    }
-
     /// The scenario with the services that it does not name, and with time for them to finish.
     fn prepared(&self, scenario: &Scenario) -> Scenario {
         static ONCE: Once = Once::new();
@@ -233,7 +230,7 @@ impl ServiceTrial {
         failed.extend(ran.ended.iter().filter_map(|ended| failure(ended, seed)));
         if let Some(name) = &ran.stuck {
             let detail = format!("`{name}` has run for 10 s without waiting for anything: nothing else can happen meanwhile");
-            failed = vec![Failure { seed, check: SERVICE, detail }];
+            failed = vec![(Failure { seed, check: SERVICE, detail }, FailureKind::ServiceStuck)];
         }
         let (counts, idle_times, account) = {
             let checks = applications.checks();
@@ -244,11 +241,7 @@ impl ServiceTrial {
         let mut checks = applications.finish();
         checks.extend(own);
         if ran.stuck.is_none() {
-            failed.extend(failures(scenario, &checks).map(|check| Failure {
-                seed,
-                check: check.name,
-                detail: check.detail.clone(),
-            }));
+            failed.extend(failures(scenario, &checks).map(|check| check_failure(seed, check)));
         }
         let met = judge(scenario, &checks, &counts);
         let miscounts = miscounts(scenario, &counts);
@@ -271,42 +264,42 @@ impl ServiceTrial {
             marks: Vec::new(),
             warnings: Vec::new(),
         };
-        ServiceOutcome { outcome, findings, failures: failed }
+        let (failures, failure_kinds) = failed.into_iter().unzip();
+        ServiceOutcome { outcome, findings, failures, failure_kinds }
     }
 
-    fn complaints(&self, findings: &Findings, applications: &Applications, seed: u64) -> Vec<Failure> {
+    fn complaints(&self, findings: &Findings, applications: &Applications, seed: u64) -> Vec<(Failure, FailureKind)> {
         let is_allowed = |word: &str| self.allowed.iter().any(|allowed| allowed == word);
         let complaints = findings.complaints().into_iter().filter(|(word, _)| !is_allowed(word));
-        let mut failed: Vec<Failure> = complaints
-            .map(|(check, sentence)| Failure {
-                seed,
-                check,
-                detail: format!("{sentence} ({})", findings.details(check).join("; ")),
-            })
-            .collect();
+        let mut failed = Vec::new();
+        let mut fail = |check, (kind, detail)| failed.push((Failure { seed, check, detail }, kind));
+        for (check, sentence) in complaints {
+            let detail = format!("{sentence} ({})", findings.details(check).join("; "));
+            fail(check, (FailureKind::Violation(check.to_owned()), detail));
+        }
         let names = applications.checks().names();
         let unknown = |topic: &String| {
             let is_known = names.topics().any(|(_, known)| known == topic);
             let near = nearest(topic, names.topics().map(|(_, known)| known)).map(|near| format!(" (`{near}`?)"));
-            (!is_known).then(|| format!("there is no topic `{topic}`{}", near.unwrap_or_default()))
+            (!is_known).then(|| (FailureKind::UnknownTopic, format!("there is no topic `{topic}`{}", near.unwrap_or_default())))
         };
         for (topic, wanted) in &self.counts {
             let records = applications.count(names, topic);
             if records != *wanted {
-                let detail = unknown(topic).unwrap_or_else(|| format!("{topic} has {records} records, and not {wanted}"));
-                failed.push(Failure { seed, check: "count", detail });
+                let detail = format!("{topic} has {records} records, and not {wanted}");
+                fail("count", unknown(topic).unwrap_or((FailureKind::WrongCount(topic.clone()), detail)));
             }
         }
         for (from, to) in &self.each {
-            if let Some(detail) = unknown(from).or_else(|| unknown(to)) {
-                failed.push(Failure { seed, check: "each", detail });
+            if let Some(unknown) = unknown(from).or_else(|| unknown(to)) {
+                fail("each", unknown);
                 continue;
             }
             let compared = applications.compare(names, from, to);
-            if !compared.is_one_each(is_allowed("again")) {
+            if let Some(kind) = first_difference(&compared, is_allowed("again")) {
                 let differences = compared.differences(is_allowed("again")).join(", ");
                 let detail = format!("{to} has not one record for each of {from}: {differences}");
-                failed.push(Failure { seed, check: "each", detail });
+                fail("each", (kind, detail));
             }
         }
         failed
@@ -315,9 +308,11 @@ impl ServiceTrial {
     /// Runs the first failures once more, and writes their traces: the runs are equal.
     fn with_traces(&self, scenario: &Scenario, mut batch: Batch) -> Batch {
         let mut written: Vec<(u64, String)> = Vec::new();
-        for failure in &mut batch.failures {
+        let can_be_rerun: Vec<bool> =
+            batch.failures_with_kinds().map(|(_, kind)| kind.is_none_or(FailureKind::can_be_rerun)).collect();
+        for (failure, can_be_rerun) in batch.failures.iter_mut().zip(can_be_rerun) {
             let is_known = written.iter().any(|(seed, _)| *seed == failure.seed);
-            if !is_known && written.len() < TRACES_MAX && !Self::is_stuck(failure) {
+            if !is_known && written.len() < TRACES_MAX && can_be_rerun {
                 let ran = self.run(scenario, failure.seed);
                 let path = output_folder().join(format!("{}-{}.trace", scenario.name, failure.seed));
                 let is_written = std::fs::create_dir_all(output_folder()).is_ok()
@@ -345,19 +340,28 @@ fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> Se
         batch.failed += u64::from(!ran.failures.is_empty());
         batch.events += ran.outcome.summary.events;
         batch.turns += ran.outcome.summary.turns;
-        batch.failures.extend(ran.failures);
+        ran.failures.into_iter().zip(ran.failure_kinds).for_each(|(failure, kind)| batch.add_failure(failure, kind));
         ControlFlow::Continue(())
     });
     batch.failures.sort_by_key(|failure| failure.seed);
     if batch.seeds > 0 && !has_tested {
-        let detail = format!("no record was written and no group has read, {NOTHING_TESTED}");
-        batch.failures.push(Failure { seed: first, check: SERVICE, detail });
-        batch.failed = 1;
+        batch.add_untested(first, SERVICE, "no record was written and no group has read");
     }
     if let Some(own) = own.filter(|_| batch.seeds > 0 && !has_own_cases) {
-        batch.add_untested(first, own);
+        batch.add_unexercised_check(first, own);
     }
     batch
+}
+
+/// Returns the kind of the first difference between the input and the output of [`ServiceTrial::each`]. Returns `None` if the
+/// records match.
+fn first_difference(compared: &Compared, may_repeat: bool) -> Option<FailureKind> {
+    let differences = [
+        (!compared.missing.is_empty(), FailureKind::MissingOutput),
+        (!compared.repeated.is_empty() && !may_repeat, FailureKind::DuplicateOutput),
+        (!compared.unknown.is_empty(), FailureKind::UnexpectedOutput),
+    ];
+    differences.into_iter().find_map(|(is_found, kind)| is_found.then_some(kind))
 }
 
 /// Which producer an event is about. Several of one service have no order between them.
@@ -371,14 +375,14 @@ fn sender(event: &Event) -> ConnectionNumber {
 }
 
 /// A program that has returned may have done all that it had to do.
-fn failure(ended: &Ended, seed: u64) -> Option<Failure> {
+fn failure(ended: &Ended, seed: u64) -> Option<(Failure, FailureKind)> {
     let Ended { service, at, how } = ended;
-    let detail = match how {
+    let (kind, detail) = match how {
         ProgramEnd::Returned => return None,
-        ProgramEnd::Failed(error) => format!("`{service}` ended with an error at {at}: {error}"),
-        ProgramEnd::Panicked(message) => format!("`{service}` panicked at {at}: {message}"),
+        ProgramEnd::Failed(error) => (FailureKind::ServiceError, format!("`{service}` ended with an error at {at}: {error}")),
+        ProgramEnd::Panicked(message) => (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}")),
     };
-    Some(Failure { seed, check: SERVICE, detail })
+    Some((Failure { seed, check: SERVICE, detail }, kind))
 }
 
 /// What is not repeatable in this build, and what to do about it.

@@ -10,7 +10,7 @@ use crate::check::CustomCheck;
 use crate::scenario::Scenario;
 use crate::trace::Trace;
 use crate::trial::Trial;
-use crate::trial::batch::{self, Batch, Failure, NOTHING_TESTED, run_seeds};
+use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
 use crate::trial::output_folder;
 use crate::trial::shrink::{Tested, shrink_by};
 
@@ -24,6 +24,7 @@ pub struct TestFailure(Box<Details>);
 
 struct Details {
     failure: Failure,
+    kind: Option<FailureKind>,
     failed: u64,
     seeds: u64,
     scenario: Scenario,
@@ -54,9 +55,9 @@ impl TestFailure {
 
 impl fmt::Display for TestFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Details { failure, failed, seeds, scenario, is_small, command } = &*self.0;
+        let Details { failure, kind, failed, seeds, scenario, is_small, command } = &*self.0;
         write!(f, "{}: {}", failure.check, failure.detail)?;
-        if failure.detail.ends_with(NOTHING_TESTED) {
+        if *kind == Some(FailureKind::NothingTested) {
             return Ok(());
         }
         let count = format!("{failed} of {seeds} seeds fail, the first is {}", failure.seed);
@@ -91,8 +92,6 @@ pub(super) struct Subject<'a> {
     pub judge: &'a Judge<'a>,
     /// The events of a run that no file repeats, since a program of the user's takes part in it.
     pub trace: Option<&'a Record<'a>>,
-    /// Whether the run of a failure must not be repeated.
-    pub is_final: fn(&Failure) -> bool,
 }
 
 impl Subject<'_> {
@@ -102,13 +101,21 @@ impl Subject<'_> {
         let first = seeds.start;
         let mut batch = (self.judge)(scenario, seeds);
         if batch.seeds == 0 {
-            batch.failures = vec![Failure { seed: first, check: "seeds", detail: format!("there are none, {NOTHING_TESTED}") }];
+            batch.add_untested(first, "seeds", "there are none");
         }
         let (seeds, failed) = (batch.seeds, batch.failed);
-        let Some(failure) = batch.failures.into_iter().next() else { return Ok(()) };
-        let mut details = Details { failure, failed, seeds, scenario: scenario.clone(), is_small: false, command: None };
-        if !details.failure.detail.ends_with(NOTHING_TESTED) && !(self.is_final)(&details.failure) {
-            let small = shrinks.then(|| self.small(scenario, &details.failure)).flatten();
+        let Some((failure, kind)) = batch.failures_with_kinds().next() else { return Ok(()) };
+        let mut details = Details {
+            failure: failure.clone(),
+            kind: kind.cloned(),
+            failed,
+            seeds,
+            scenario: scenario.clone(),
+            is_small: false,
+            command: None,
+        };
+        if kind.is_none_or(FailureKind::can_be_rerun) {
+            let small = shrinks.then(|| self.small(scenario, failure, kind)).flatten();
             details.is_small = small.is_some();
             // The text alone must repeat the run. A scenario with parts that no text has stays as it is.
             let with_seed = || scenario.with_settings_in_text()?.with_seed(details.failure.seed);
@@ -119,12 +126,12 @@ impl Subject<'_> {
     }
 
     /// A small scenario with the same kind of failure. `None`: the run does not repeat, which `ServiceTrial::verify` explains.
-    fn small(&self, scenario: &Scenario, failure: &Failure) -> Option<Scenario> {
-        let (judge, is_service, wanted) = (self.judge, self.trace.is_some(), kind_of(failure));
+    fn small(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
+        let (judge, is_service) = (self.judge, self.trace.is_some());
         let run = |scenario: &Scenario| {
             let batch = judge(scenario, scenario.seed..scenario.seed.saturating_add(1));
-            let found = batch.failures.into_iter().find(|failure| kind_of(failure) == wanted);
-            (found.map(|failure| failure.detail), batch.events)
+            let found = batch.failures_with_kinds().find(|(other, other_kind)| other.check == failure.check && *other_kind == kind);
+            (found.map(|(failure, _)| failure.detail.clone()), batch.events)
         };
         let endless = |scenario: &Scenario| scenario.faults.iter().filter(|fault| fault.lasts.is_none()).count();
         let endless_max = endless(scenario);
@@ -143,7 +150,7 @@ impl Subject<'_> {
                 still_found.is_some()
             };
             let found = found.filter(|_| !is_other);
-            Tested { kind: found.is_some().then(|| wanted.clone()), detail: found.unwrap_or_default(), events }
+            Tested { kind: found.is_some().then(|| failure.check.to_owned()), detail: found.unwrap_or_default(), events }
         };
         shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|small| small.scenario)
     }
@@ -159,14 +166,6 @@ impl Subject<'_> {
         trace(scenario)?.write(&file).ok()?;
         Some(watch(&file))
     }
-}
-
-/// Tells apart failures of one check. Its names and numbers differ in a smaller run.
-fn kind_of(failure: &Failure) -> String {
-    // What became of the records stands after the colon: `1 there again` is another failure than `1 missing`.
-    let detail = if failure.check == "each" { failure.detail.replace(':', "") } else { failure.detail.clone() };
-    let detail = detail.split('(').next().unwrap_or_default();
-    format!("{} {}", failure.check, batch::kind_of(detail))
 }
 
 /// A test has its own file, which a later run of the same test replaces: `billing-27-each`.
@@ -188,14 +187,12 @@ fn judge_promises(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     let first = seeds.start;
     let mut batch = run_seeds(scenario, seeds);
     if batch.seeds > 0 && batch.failed == 0 && batch.counts.acked == 0 && batch.counts.reads == 0 {
-        let detail = format!("no record was acknowledged or read, {NOTHING_TESTED}");
-        batch.failures.push(Failure { seed: first, check: "records", detail });
-        batch.failed = 1;
+        batch.add_untested(first, "records", "no record was acknowledged or read");
     }
     batch
 }
 
-const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None, is_final: |_| false };
+const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None };
 
 /// Runs a scenario with every seed of a range, and fails if a promise of Kafka is broken, an expectation of the scenario is not met, or
 /// nothing was tested.
@@ -222,7 +219,7 @@ pub fn check_seeds_with<C: CustomCheck>(
     check: impl Fn() -> C + Sync,
 ) -> Result<(), TestFailure> {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    Subject { judge: &judge, trace: None, is_final: |_| false }.test(scenario, seeds, false)
+    Subject { judge: &judge, trace: None }.test(scenario, seeds, false)
 }
 
 /// Runs a scenario with every seed of a range on all cores, as [`check_seeds`] does. A failure is made small first: the message has the smallest
@@ -259,7 +256,7 @@ pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
 #[track_caller]
 pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
-    pass(Subject { judge: &judge, trace: None, is_final: |_| false }.test(scenario, seeds, true));
+    pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, true));
 }
 
 /// Panics with the whole message: `expect` would put it behind other words.

@@ -61,7 +61,7 @@ impl ServiceTrial {
     fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool, judge: &Judge<'_>) -> Result<(), TestFailure> {
         // Without the service its scenario does something else, so the command shows the events.
         let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome.trace;
-        Subject { judge, trace: Some(&trace), is_final: Self::is_stuck }.test(scenario, seeds, shrinks)
+        Subject { judge, trace: Some(&trace) }.test(scenario, seeds, shrinks)
     }
 }
 

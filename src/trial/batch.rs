@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use super::{Outcome, Trial};
-use crate::check::{Account, Counts, KafkaFault, Status};
+use crate::check::{Account, CheckResult, Counts, KafkaFault, Status};
 use crate::marks::{MARKS, Mark};
 use crate::scenario::Scenario;
 use crate::time::Duration;
@@ -15,9 +15,6 @@ pub use crate::compat::batch::*;
 
 /// The name of failures that are unexpected counts.
 pub const COUNTS: &str = "counts";
-
-/// How the detail of a failure ends if it is that nothing was tested.
-pub(crate) const NOTHING_TESTED: &str = "so nothing was tested";
 
 /// The check that finds every acknowledged record that is lost, promised or not.
 const ANY_LOSS: &str = "any-ack-durable";
@@ -29,6 +26,51 @@ pub struct Failure {
     /// The name of the check, or [`COUNTS`].
     pub check: &'static str,
     pub detail: String,
+}
+
+/// Classifies a [`Failure`] without the names and numbers that vary between runs.
+///
+/// Two failures count as the same problem if they have the same [`Failure::check`] and the same kind. [`Batch::kinds`] groups
+/// failures by this rule, and shrinking preserves both values. The wording of [`Failure::detail`] has no effect on either.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum FailureKind {
+    /// A check was violated. The value is the check's [`ViolationKind`](crate::check::ViolationKind), or the check's name if the
+    /// check has no separate kinds.
+    Violation(String),
+    /// A count differs from its expected value. The value is the counter's name, or the topic passed to `ServiceTrial::count`.
+    WrongCount(String),
+    /// An input record of `ServiceTrial::each` has no output record.
+    MissingOutput,
+    /// An input record of `ServiceTrial::each` has more than one output record.
+    DuplicateOutput,
+    /// An output record of `ServiceTrial::each` matches no input record.
+    UnexpectedOutput,
+    /// A topic passed to `ServiceTrial::each` or `ServiceTrial::count` does not exist.
+    UnknownTopic,
+    /// A service blocked its thread without yielding to the simulator.
+    ServiceStuck,
+    /// A service panicked.
+    ServicePanicked,
+    /// A service returned an error.
+    ServiceError,
+    /// No run exercised the property under test.
+    NothingTested,
+}
+
+impl FailureKind {
+    /// Returns whether the failure has a run that can be repeated for tracing or shrinking. A stuck service never releases its
+    /// thread, so each repetition would leak another thread.
+    #[cfg(any(feature = "service", feature = "testing"))]
+    pub(crate) fn can_be_rerun(&self) -> bool {
+        !matches!(self, Self::ServiceStuck | Self::NothingTested)
+    }
+}
+
+/// Returns the failure for a violated check, together with its kind.
+pub(crate) fn check_failure(seed: u64, check: &CheckResult) -> (Failure, FailureKind) {
+    let kind = FailureKind::Violation(check.kind.map_or(check.name, |kind| kind.0).to_owned());
+    (Failure { seed, check: check.name, detail: check.detail.clone() }, kind)
 }
 
 /// A run that lost acknowledged records.
@@ -102,6 +144,9 @@ pub struct Batch {
     pub failed: u64,
     /// In the order of their seeds.
     pub failures: Vec<Failure>,
+    /// The kinds of the failures, by seed and check. If a check failed several times for one seed, its kinds are in the same order
+    /// as its entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
+    pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
     /// The runs that lost an acknowledged record although that fails nothing: the settings do not promise to keep it,
     /// or the scenario expects it. In the order of
     /// their seeds.
@@ -147,9 +192,10 @@ impl Batch {
         let lost = outcome.checks.iter().filter(|check| check.name == ANY_LOSS && check.status == Status::Violated);
         let lost = lost.filter(|check| !is_failure(check.name));
         let losses = lost.map(|check| Loss { seed, records: outcome.lost_records, detail: check.detail.clone() }).collect();
-        let failures = found.iter().map(|check| Failure { seed, check: check.name, detail: check.detail.clone() });
-        let miscounts = outcome.miscounts.iter().map(|detail| Failure { seed, check: COUNTS, detail: detail.clone() });
-        let failures: Vec<_> = failures.chain(miscounts).collect();
+        let violations = found.iter().map(|check| check_failure(seed, check));
+        let miscounts = super::unmet_counts(scenario, &outcome.counts)
+            .map(|(name, detail)| (Failure { seed, check: COUNTS, detail }, FailureKind::WrongCount(name.to_owned())));
+        let failures: Vec<_> = violations.chain(miscounts).collect();
         let disks = outcome.summary.faults.iter().filter(|fault| fault.effect.was_spared).count() as u64;
         let is_spared = disks > 0;
         let known: BTreeSet<_> = outcome.checks.iter().filter_map(|check| check.known).collect();
@@ -157,12 +203,13 @@ impl Batch {
         let is_refusing = failed - dropped_by_aborts + unknown + failed_calls > 0;
         let (stored, read) = (outcome.stored_again, outcome.account.as_ref().map_or(0, Account::read_again));
         let longest = outcome.account.as_ref().and_then(Account::longest_wait);
-        Self {
+        let mut batch = Self {
             seeds: 1,
             done: [seed].into(),
             failed: u64::from(!failures.is_empty()),
             lengths: failures.first().map(|_| (seed, outcome.summary.events)).into_iter().collect(),
-            failures,
+            failures: Vec::new(),
+            failure_kinds: BTreeMap::new(),
             losses,
             refusing: is_refusing.then_some(seed).into_iter().collect(),
             repeats: (stored + read > 0).then_some(Repeats { seed, stored, read }).into_iter().collect(),
@@ -173,7 +220,24 @@ impl Batch {
             events: outcome.summary.events,
             turns: outcome.summary.turns,
             counts: outcome.counts,
-        }
+        };
+        failures.into_iter().for_each(|(failure, kind)| batch.add_failure(failure, kind));
+        batch
+    }
+
+    /// Appends a failure and records its kind. The caller is responsible for updating [`Batch::failed`].
+    pub fn add_failure(&mut self, failure: Failure, kind: FailureKind) {
+        self.failure_kinds.entry((failure.seed, failure.check)).or_default().push(kind);
+        self.failures.push(failure);
+    }
+
+    /// Returns each failure with its kind. A failure has no kind if it was added directly to [`Batch::failures`] or was read from a
+    /// results file that stores no kinds.
+    pub fn failures_with_kinds(&self) -> impl Iterator<Item = (&Failure, Option<&FailureKind>)> {
+        let mut remaining: BTreeMap<_, _> = self.failure_kinds.iter().map(|(key, kinds)| (*key, kinds.iter())).collect();
+        self.failures
+            .iter()
+            .map(move |failure| (failure, remaining.get_mut(&(failure.seed, failure.check)).and_then(Iterator::next)))
     }
 
     /// Adds the results of other trials. The lists are in order after [`Batch::sort`].
@@ -184,6 +248,7 @@ impl Batch {
             lengths,
             failed,
             failures,
+            failure_kinds,
             losses,
             refusing,
             repeats,
@@ -200,6 +265,9 @@ impl Batch {
         lengths.extend(&other.lengths);
         *failed += other.failed;
         failures.extend(other.failures.iter().cloned());
+        for (key, kinds) in &other.failure_kinds {
+            failure_kinds.entry(*key).or_default().extend(kinds.iter().cloned());
+        }
         losses.extend(other.losses.iter().cloned());
         refusing.extend(&other.refusing);
         repeats.extend(&other.repeats);
@@ -228,14 +296,14 @@ impl Batch {
         MARKS.iter().filter(|mark| !self.marks.contains_key(mark))
     }
 
-    /// The failures by check and kind of witness, which is what its sentence says without names and numbers.
+    /// Groups the failures by check and [`FailureKind`]. Failures without a recorded kind are grouped by check alone.
     #[must_use]
     pub fn kinds(&self) -> Vec<Kind<'_>> {
-        let mut kinds: BTreeMap<(&str, String), (BTreeSet<u64>, Kind<'_>)> = BTreeMap::new();
-        for failure in &self.failures {
+        let mut kinds: BTreeMap<_, (BTreeSet<u64>, Kind<'_>)> = BTreeMap::new();
+        for (failure, failure_kind) in self.failures_with_kinds() {
             let events = self.lengths.get(&failure.seed).copied().unwrap_or(u64::MAX);
             let new = || (BTreeSet::new(), Kind { shortest: failure, events, count: 0 });
-            let (seeds, kind) = kinds.entry((failure.check, kind_of(&failure.detail))).or_insert_with(new);
+            let (seeds, kind) = kinds.entry((failure.check, failure_kind)).or_insert_with(new);
             kind.count += usize::from(seeds.insert(failure.seed));
             if events < kind.events {
                 (kind.shortest, kind.events) = (failure, events);
@@ -244,11 +312,17 @@ impl Batch {
         kinds.into_values().map(|(_, kind)| kind).collect()
     }
 
-    /// Adds the failure of a check that had no case in any run. It holds, but only since it has tested nothing.
-    pub(crate) fn add_untested(&mut self, first_seed: u64, check: &'static str) {
-        let detail = format!("no run had a case for it, {NOTHING_TESTED}");
-        self.failures.push(Failure { seed: first_seed, check, detail });
+    /// Adds a [`FailureKind::NothingTested`] failure, because a check that was never exercised must not count as passed. `reason`
+    /// states what did not happen.
+    pub(crate) fn add_untested(&mut self, first_seed: u64, check: &'static str, reason: &str) {
+        let detail = format!("{reason}, so nothing was tested");
+        self.add_failure(Failure { seed: first_seed, check, detail }, FailureKind::NothingTested);
         self.failed = self.failed.max(1);
+    }
+
+    /// Adds the failure for a custom check that no run exercised.
+    pub(crate) fn add_unexercised_check(&mut self, first_seed: u64, check: &'static str) {
+        self.add_untested(first_seed, check, "no run had a case for it");
     }
 
     /// The failures by check.
@@ -275,11 +349,4 @@ impl Batch {
 /// The first seed and the number of runs with something.
 fn add_runs<K: Ord>(entry: Entry<'_, K, (u64, u64)>, (first, runs): (u64, u64)) {
     entry.and_modify(|sum| *sum = (sum.0.min(first), sum.1 + runs)).or_insert((first, runs));
-}
-
-/// What a sentence says without its names and numbers: the words of letters alone, up to the colon behind the first of them.
-pub(crate) fn kind_of(detail: &str) -> String {
-    let is_common = |word: &&str| word.chars().all(|letter| letter.is_ascii_lowercase() || letter == ',');
-    let parts = detail.split(": ").map(|part| part.split_whitespace().filter(is_common).collect::<Vec<_>>().join(" "));
-    parts.into_iter().find(|words| !words.is_empty()).unwrap_or_default()
 }

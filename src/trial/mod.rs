@@ -16,7 +16,7 @@ pub mod what_if;
 use std::collections::BTreeSet;
 use std::panic::Location;
 
-use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, Watched};
+use crate::check::{Account, CheckResult, Checks, Counts, CustomCheck, IdleTime, Status, ViolationKind, Watched};
 use crate::event::Event;
 use crate::marks::Mark;
 use crate::scenario::{Expectation, Scenario};
@@ -99,7 +99,8 @@ impl Outcome {
             None if events.is_empty() => (Status::NotExercised, None, "the events were not kept".to_owned()),
             None => (Status::Ok, None, format!("events: {}", events.len())),
         };
-        CheckResult { name, status, decides: true, step, place: None, detail, known: None }
+        let kind = (status == Status::Violated).then_some(ViolationKind(name));
+        CheckResult { name, status, decides: true, step, place: None, detail, known: None, kind, earlier_step: None }
     }
 }
 
@@ -166,9 +167,14 @@ pub fn judge(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Op
 /// The counts that differ from the expectation: `elections is 3, expected <= 2`.
 #[must_use]
 pub fn miscounts(scenario: &Scenario, counts: &Counts) -> Vec<String> {
+    unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
+}
+
+/// Returns the counter name and a description for each count expectation that `counts` does not meet.
+fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator<Item = (&'a str, String)> {
     let expected = scenario.expectation().map(|expectation| expectation.counts.as_slice()).unwrap_or_default();
-    let missed = expected.iter().filter(|count| !count.is_met(counts));
-    missed.map(|count| format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())).collect()
+    let unmet = expected.iter().filter(|count| !count.is_met(counts));
+    unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())))
 }
 
 /// The violations that the scenario does not expect. A run with one is a failure in `explore`.

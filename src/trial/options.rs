@@ -154,7 +154,7 @@ impl<'a> Trial<'a> {
         });
         batch.sort();
         if let Some(new_check) = self.new_check.as_ref().filter(|_| batch.seeds > 0 && !has_own_cases) {
-            batch.add_untested(plan.seeds.start, new_check().name());
+            batch.add_unexercised_check(plan.seeds.start, new_check().name());
         }
         batch
     }

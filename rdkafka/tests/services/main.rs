@@ -4,6 +4,7 @@ extern crate tribunal_rdkafka as rdkafka;
 
 mod bad_input;
 mod calls;
+mod failure_kinds;
 mod former_names;
 mod mistakes;
 mod repeats;

@@ -6,7 +6,7 @@
 
 use super::finding::{CheckContext, ClaimPromise, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckResult, Claim};
+use super::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, WorldFact};
 
 #[derive(Clone, Debug, Default)]
@@ -29,7 +29,7 @@ impl Check for AssertionsHold {
         match &ctx.event.fact {
             Fact::World(WorldFact::AssertionFailed { message }) => {
                 let detail = format!("an assertion failed in {}: {message}", ctx.names.process(ctx.event.process));
-                self.0.violate(ctx, None, detail);
+                self.0.violate(ctx, ViolationKind("assertion-failed"), None, detail);
             }
             _ => self.0.judge(),
         }

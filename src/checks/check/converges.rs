@@ -23,7 +23,7 @@ use super::change::ObservedChange;
 use super::clients::standstill::Standstill;
 use super::finding::{CheckContext, ClaimPromise, Finding};
 use super::list::{Check, RunEnd, Shared};
-use super::{CheckResult, Claim};
+use super::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, NetworkFact};
 
 #[derive(Clone, Debug, Default)]
@@ -66,16 +66,16 @@ impl Check for Converges {
             ObservedChange::QuietTimeEnded { unsettled: None, .. } => {
                 self.finding.judge();
                 if let Some((place, detail)) = self.readers.first(ctx, shared) {
-                    self.finding.violate(ctx, Some(place), detail);
+                    self.finding.violate(ctx, ViolationKind("stalled-consumer"), Some(place), detail);
                 }
             }
-            ObservedChange::QuietTimeEnded { unsettled: Some((place, detail)), fault } => {
+            ObservedChange::QuietTimeEnded { unsettled: Some((kind, place, detail)), fault } => {
                 self.finding.judge();
-                self.finding.violate_unless(ctx, fault, *place, detail.clone());
+                self.finding.violate_unless(ctx, fault, *kind, *place, detail.clone());
             }
             ObservedChange::AssignmentChanged { group } => {
                 let detail = format!("group {group} received a new assignment, although nothing had changed since it became stable");
-                self.finding.violate(ctx, None, detail);
+                self.finding.violate(ctx, ViolationKind("needless-rebalance"), None, detail);
             }
             _ => {}
         }

@@ -3,7 +3,7 @@
 //! Invariant: only the first violation is kept, because later violations are usually consequences of the first.
 
 use super::list::RunEnd;
-use super::{CheckResult, Claim, KafkaFault, Place, Status};
+use super::{CheckResult, Claim, KafkaFault, Place, Status, ViolationKind};
 use crate::trace::Names;
 use tribunal_model::event::Event;
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
@@ -17,12 +17,14 @@ pub(super) struct CheckContext<'a> {
 }
 
 #[derive(Clone, Debug)]
-struct Violation {
+pub(super) struct Violation {
+    kind: ViolationKind,
     step: Step,
     /// The process and time of the violating event, or `None` for a violation found at the end of the run.
     by: Option<(ProcessId, Instant)>,
     place: Option<Place>,
     detail: String,
+    earlier_step: Option<Step>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -30,7 +32,7 @@ pub(super) struct Finding {
     violated: Option<Violation>,
     unpromised: Option<Violation>,
     known: Option<(KafkaFault, Violation)>,
-    risk: Option<Violation>,
+    risk: Option<(Place, String)>,
     judged: u64,
 }
 
@@ -50,15 +52,18 @@ impl Finding {
         self.violated.is_some()
     }
 
-    pub(super) fn violate(&mut self, ctx: CheckContext<'_>, place: Option<Place>, detail: String) {
+    pub(super) fn violate(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, place: Option<Place>, detail: String) {
+        self.add_violation(Violation::at(ctx.event, kind, place, detail));
+    }
+
+    pub(super) fn add_violation(&mut self, violation: Violation) {
         self.judged += 1;
-        self.violated.get_or_insert_with(|| Violation::at(ctx.event, place, detail));
+        self.violated.get_or_insert(violation);
     }
 
     /// Records a violation that can be detected only at the end of the run.
-    pub(super) fn violate_at_end(&mut self, place: Place, detail: String) {
-        self.judged += 1;
-        self.violated.get_or_insert(Violation { step: Step::NONE, by: None, place: Some(place), detail });
+    pub(super) fn violate_at_end(&mut self, kind: ViolationKind, place: Place, detail: String) {
+        self.add_violation(Violation { kind, step: Step::NONE, by: None, place: Some(place), detail, earlier_step: None });
     }
 
     /// Retracts a violation that the event's process caused in `partition` at the same instant, because a disk fault explains the
@@ -76,8 +81,12 @@ impl Finding {
     }
 
     /// Records a violation that the run's settings allow.
-    pub(super) fn note_unpromised(&mut self, ctx: CheckContext<'_>, place: Place, detail: String) {
-        self.unpromised.get_or_insert_with(|| Violation::at(ctx.event, Some(place), detail));
+    pub(super) fn note_unpromised(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, place: Place, detail: String) {
+        self.add_unpromised(Violation::at(ctx.event, kind, Some(place), detail));
+    }
+
+    pub(super) fn add_unpromised(&mut self, violation: Violation) {
+        self.unpromised.get_or_insert(violation);
     }
 
     /// Records a violation, or a known Apache Kafka bug if `fault` is set.
@@ -85,15 +94,16 @@ impl Finding {
         &mut self,
         ctx: CheckContext<'_>,
         fault: Option<KafkaFault>,
+        kind: ViolationKind,
         place: Option<Place>,
         detail: String,
     ) {
         match fault {
             Some(fault) => {
                 self.judged += 1;
-                self.known.get_or_insert_with(|| (fault, Violation::at(ctx.event, place, detail)));
+                self.known.get_or_insert_with(|| (fault, Violation::at(ctx.event, kind, place, detail)));
             }
-            None => self.violate(ctx, place, detail),
+            None => self.violate(ctx, kind, place, detail),
         }
     }
 
@@ -107,7 +117,7 @@ impl Finding {
 
     /// Records that the property holds at the end of the run but that one more failure would violate it.
     pub(super) fn warn(&mut self, place: Place, detail: String) {
-        self.risk.get_or_insert(Violation { step: Step::NONE, by: None, place: Some(place), detail });
+        self.risk.get_or_insert((place, detail));
     }
 
     /// Returns the result of a check that covers both data partitions and the metadata log. The two have different guarantees. A
@@ -136,6 +146,8 @@ impl Finding {
             place: None,
             detail: String::new(),
             known: None,
+            kind: None,
+            earlier_step: None,
         };
         let (fault, known) = self.known.unzip();
         // If the expectation names the check, a violation counts even when a known Kafka bug caused it.
@@ -145,20 +157,17 @@ impl Finding {
         let broken = if promise.made && !named { violated } else { violated.or(self.unpromised) };
         match broken {
             Some(evidence) if promise.made || named => {
-                result.step = evidence.step.some();
-                result.place = evidence.place;
+                evidence.copy_to(&mut result);
                 result.status = Status::Violated;
                 result.detail = evidence.detail;
             }
             Some(evidence) => {
-                result.step = evidence.step.some();
-                result.place = evidence.place;
+                evidence.copy_to(&mut result);
                 result.status = Status::NotPromised;
                 result.detail = format!("{}; in this run, {}", promise.reason, evidence.detail);
             }
             None if let (Some(fault), Some(evidence)) = (fault, known) => {
-                result.step = evidence.step.some();
-                result.place = evidence.place;
+                evidence.copy_to(&mut result);
                 result.status = Status::NotPromised;
                 result.detail = format!("{fault}; in this run, {}", evidence.detail);
             }
@@ -171,10 +180,10 @@ impl Finding {
                 result.detail = claim.unexercised.to_owned();
             }
             None => match self.risk {
-                Some(evidence) => {
+                Some((place, detail)) => {
                     result.status = Status::AtRisk;
-                    result.place = evidence.place;
-                    result.detail = evidence.detail;
+                    result.place = Some(place);
+                    result.detail = detail;
                 }
                 None => result.detail = format!("{}: {}", claim.needs, self.judged),
             },
@@ -184,8 +193,21 @@ impl Finding {
 }
 
 impl Violation {
-    fn at(event: &Event, place: Option<Place>, detail: String) -> Self {
-        Self { step: event.step, by: Some((event.process, event.at)), place, detail }
+    pub(super) fn at(event: &Event, kind: ViolationKind, place: Option<Place>, detail: String) -> Self {
+        Self { kind, step: event.step, by: Some((event.process, event.at)), place, detail, earlier_step: None }
+    }
+
+    /// Records the earlier step that this violation contradicts.
+    pub(super) fn after(self, earlier_step: Step) -> Self {
+        Self { earlier_step: Some(earlier_step), ..self }
+    }
+
+    /// Copies the violation's kind, steps and location to `result`.
+    fn copy_to(&self, result: &mut CheckResult) {
+        result.kind = Some(self.kind);
+        result.step = self.step.some();
+        result.earlier_step = self.earlier_step;
+        result.place = self.place;
     }
 }
 

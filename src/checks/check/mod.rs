@@ -136,6 +136,14 @@ impl Place {
     }
 }
 
+/// Distinguishes the different ways in which one check can be violated, such as `no-partition-leader` and `incomplete-isr` for
+/// `converges`.
+///
+/// A kind is a short identifier that contains no names or numbers from the run. Results files store it, so a kind must stay the same
+/// when its message is reworded. Kinds are unique only within a check.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ViolationKind(pub &'static str);
+
 /// The result of one check in a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CheckResult {
@@ -152,4 +160,8 @@ pub struct CheckResult {
     pub detail: String,
     /// The known Apache Kafka bug that the check encountered, if any. A known bug does not fail the run.
     pub known: Option<KafkaFault>,
+    /// The kind of the violation that `detail` describes, if there is one. For a custom check, the kind is the check's name.
+    pub kind: Option<ViolationKind>,
+    /// An earlier step that the violation contradicts, such as the acknowledgment of a lost record.
+    pub earlier_step: Option<Step>,
 }

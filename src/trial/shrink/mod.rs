@@ -23,7 +23,7 @@ use toml::Value;
 use self::draft::Draft;
 pub use self::own::{Test, Tested, shrink_by};
 use self::scripted::{Scripted, scripted};
-use super::batch::{COUNTS, Failure, kind_of};
+use super::batch::{COUNTS, Failure};
 use super::explore::{Plan, explore};
 use crate::check::{Account, CheckResult, Checks, Status};
 use crate::choice::{ChoiceKind, Pin};
@@ -198,7 +198,7 @@ fn shown(ran: &Ran, goal: &Goal) -> Option<String> {
             .checks
             .iter()
             .find(|check| check.name == name && check.status == Status::Violated)
-            .map(|check| kind_of(&check.detail)),
+            .map(|check| check.kind.map_or(check.name, |kind| kind.0).to_owned()),
         Goal::Twice => {
             let read = ran.account.as_ref().map_or(0, Account::read_again);
             (ran.stored_again + read > 0).then(String::new)

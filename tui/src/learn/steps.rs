@@ -14,7 +14,7 @@ use super::wanted;
 /// shows.
 pub(super) fn of_violation(trace: &Trace, check: &CheckResult) -> Vec<Step> {
     let Some(step) = check.step else { return Vec::new() };
-    let named = named_step(&check.detail).filter(|earlier| *earlier < step);
+    let named = check.earlier_step.filter(|earlier| *earlier < step);
     let earlier = named.or_else(|| commit_of(trace, step)).or_else(|| assignment_before(trace, step)).or_else(|| {
         let chain = cause::why(&trace.events, step);
         let is_beat = |earlier: &Step| trace.event(*earlier).is_some_and(Event::is_beat);
@@ -57,13 +57,6 @@ pub(super) fn of_disorder(trace: &Trace, key: &str) -> Option<Vec<Step>> {
         }
     }
     None
-}
-
-/// Returns the first step reference, such as `#849`, in `text`.
-fn named_step(text: &str) -> Option<Step> {
-    let (_, after) = text.split_once('#')?;
-    let digits = after.split(|letter: char| !letter.is_ascii_digit()).next()?;
-    digits.parse().ok().map(Step)
 }
 
 /// The maximum number of increments for which steps are reported. If a counter increases more often, no single step is significant.

@@ -18,7 +18,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, FaultFact, GroupId, PollFacts, PositionReason, TransactionCall};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
@@ -53,7 +53,7 @@ impl Healthy {
         self.finding.judge();
         let waited = ctx.event.at.since(since);
         if waited > PATIENCE {
-            self.fail(ctx, Some(partition), &format!("waited {waited} for an acknowledgment"));
+            self.fail(ctx, ViolationKind("slow-acknowledgment"), Some(partition), &format!("waited {waited} for an acknowledgment"));
         }
     }
 
@@ -65,14 +65,14 @@ impl Healthy {
         *end = poll.position.max(before);
         if let Some(first) = first.filter(|first| *first < before && is_committing) {
             let what = format!("read again from offset {first}, although its group had already reached offset {before}");
-            self.fail(ctx, Some(poll.partition), &what);
+            self.fail(ctx, ViolationKind("reread"), Some(poll.partition), &what);
         }
     }
 
-    fn fail(&mut self, ctx: CheckContext<'_>, partition: Option<TopicPartition>, what: &str) {
+    fn fail(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, partition: Option<TopicPartition>, what: &str) {
         let place = partition.map(|partition| Place::new(partition, Offset::ZERO));
         let client = ctx.names.process(ctx.event.process);
-        self.finding.violate(ctx, place, format!("before any fault was injected, {client} {what}"));
+        self.finding.violate(ctx, kind, place, format!("before any fault was injected, {client} {what}"));
         self.is_over = true;
     }
 }
@@ -99,7 +99,7 @@ impl Check for Healthy {
             // Sends that are still pending at the first fault are evaluated by how long they have waited so far.
             let late = self.open.values().find(|(_, since)| ctx.event.at.since(*since) > PATIENCE).copied();
             if let Some((partition, since)) = late {
-                self.fail(ctx, Some(partition), &format!("found a record that had been unacknowledged since {since}"));
+                self.fail(ctx, ViolationKind("unacknowledged-send"), Some(partition), &format!("found a record that had been unacknowledged since {since}"));
             }
             (self.is_over, self.open) = (true, SortedMap::new());
             return;
@@ -116,13 +116,13 @@ impl Check for Healthy {
                 self.open.remove(&(ctx.event.process, *send));
             }
             ClientFact::SendUnknown { partition, code, .. } | ClientFact::SendFailed { partition, code, .. } => {
-                self.fail(ctx, Some(*partition), &format!("failed to send a record ({code})"));
+                self.fail(ctx, ViolationKind("send-failed"), Some(*partition), &format!("failed to send a record ({code})"));
             }
-            ClientFact::SendRefused { code, .. } => self.fail(ctx, None, &format!("had a send rejected ({code})")),
+            ClientFact::SendRefused { code, .. } => self.fail(ctx, ViolationKind("send-rejected"), None, &format!("had a send rejected ({code})")),
             ClientFact::ReadFailed { partition, code, .. } => {
-                self.fail(ctx, Some(*partition), &format!("failed to read from a partition ({code})"));
+                self.fail(ctx, ViolationKind("read-failed"), Some(*partition), &format!("failed to read from a partition ({code})"));
             }
-            ClientFact::MembershipLost { code, .. } => self.fail(ctx, None, &format!("lost its group membership ({code})")),
+            ClientFact::MembershipLost { code, .. } => self.fail(ctx, ViolationKind("membership-lost"), None, &format!("lost its group membership ({code})")),
             ClientFact::Subscribed { group, .. } => {
                 self.groups.insert(ctx.event.process, group.clone());
             }
@@ -145,10 +145,10 @@ impl Check for Healthy {
                 self.finding.judge();
                 self.aborting.remove(&ctx.event.process);
                 if let Some(code) = code {
-                    self.fail(ctx, None, &format!("got an error from an offset commit or a transactional call ({code})"));
+                    self.fail(ctx, ViolationKind("call-failed"), None, &format!("got an error from an offset commit or a transactional call ({code})"));
                 }
             }
-            ClientFact::TransactionCallRefused { call, .. } => self.fail(ctx, None, &format!("had its {} call rejected", call.text())),
+            ClientFact::TransactionCallRefused { call, .. } => self.fail(ctx, ViolationKind("call-rejected"), None, &format!("had its {} call rejected", call.text())),
             _ => {}
         }
     }
@@ -157,7 +157,7 @@ impl Check for Healthy {
         let at_end = self.latest;
         if let Some((partition, since)) = self.open.values().find(|(_, since)| at_end.since(*since) > PATIENCE) {
             let place = Place::new(*partition, Offset::ZERO);
-            self.finding.violate_at_end(place, format!("a record sent at {since} was never acknowledged, although no fault was injected"));
+            self.finding.violate_at_end(ViolationKind("unacknowledged-send"), place, format!("a record sent at {since} was never acknowledged, although no fault was injected"));
         }
         self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
     }

@@ -17,7 +17,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place, Promises};
+use crate::check::{CheckResult, Claim, Place, Promises, ViolationKind};
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact, PositionReason, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
@@ -55,7 +55,7 @@ impl LatestOffset {
                 let detail =
                     format!("{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
                      {before}");
-                self.finding.violate(ctx, Some(Place::new(partition, end)), detail);
+                self.finding.violate(ctx, ViolationKind("end-offset-decreased"), Some(Place::new(partition, end)), detail);
             }
         }
         self.note(ctx, partition, end);

@@ -19,7 +19,7 @@ use crate::check::change::ObservedChange;
 use crate::check::clients::sends::ExtraCopy;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, KafkaFault, Place};
+use crate::check::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
 use tribunal_model::event::counted;
 
 #[derive(Clone, Debug, Default)]
@@ -47,6 +47,7 @@ impl Check for NoDuplicates {
         self.unpromised += stored.repeated;
         self.copies += stored.copies;
         self.finding.judge_cases(stored.promised);
+        let kind = ViolationKind("duplicate");
         let place = |offset| Place::new(partition, offset);
         let detail = |copy: ExtraCopy| {
             let what = ctx.names.place(partition, copy.offset);
@@ -55,13 +56,13 @@ impl Check for NoDuplicates {
         match stored.allowed {
             Some(copy) if shared.sends.has_restarted(partition) => {
                 let fault = Some(KafkaFault::StoredTwice);
-                self.finding.violate_unless(ctx, fault, Some(place(copy.offset)), detail(copy));
+                self.finding.violate_unless(ctx, fault, kind, Some(place(copy.offset)), detail(copy));
             }
-            Some(copy) => self.finding.note_unpromised(ctx, place(copy.offset), detail(copy)),
+            Some(copy) => self.finding.note_unpromised(ctx, kind, place(copy.offset), detail(copy)),
             None => {}
         }
         if let Some(copy) = stored.wrong {
-            self.finding.violate(ctx, Some(place(copy.offset)), detail(copy));
+            self.finding.violate(ctx, kind, Some(place(copy.offset)), detail(copy));
         }
     }
 

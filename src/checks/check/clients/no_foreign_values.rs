@@ -12,7 +12,7 @@
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, counted};
 
 #[derive(Clone, Debug, Default)]
@@ -34,12 +34,12 @@ impl Check for NoForeignValues {
         };
         self.0.judge_cases(poll.records.len() as u64);
         if let Some(foreign) = foreign {
-            let what = match foreign.sent_and_read {
-                None => "no producer sent that key and value to the partition".to_owned(),
-                Some((sent, read)) => format!("that key and value were read at {read} offsets and sent only {}", counted(sent, "time")),
+            let (kind, what) = match foreign.sent_and_read {
+                None => (ViolationKind("never-sent"), "no producer sent that key and value to the partition".to_owned()),
+                Some((sent, read)) => (ViolationKind("more-than-sent"), format!("that key and value were read at {read} offsets and sent only {}", counted(sent, "time"))),
             };
             let (name, place) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, foreign.offset));
-            self.0.violate(ctx, Some(Place::new(poll.partition, foreign.offset)), format!("{name} read {place}, but {what}"));
+            self.0.violate(ctx, kind, Some(Place::new(poll.partition, foreign.offset)), format!("{name} read {place}, but {what}"));
         }
     }
 

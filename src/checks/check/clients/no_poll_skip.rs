@@ -17,7 +17,7 @@ use tribunal_model::sorted::SortedMap;
 use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts, PositionReason};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -68,7 +68,7 @@ impl NoPollSkip {
         if let Some((from, _)) = known.filter(|(from, _)| *from < first.offset && other_from.is_none()) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, from));
             let detail = format!("{name} continued at offset {} and missed the new records that were written from {what} after a truncation", first.offset);
-            self.finding.violate(ctx, Some(Place::new(poll.partition, from)), detail);
+            self.finding.violate(ctx, ViolationKind("missed-truncation"), Some(Place::new(poll.partition, from)), detail);
         }
         self.judge_gap(ctx, poll.partition, old.next, first.offset, is_readable);
     }
@@ -87,7 +87,7 @@ impl NoPollSkip {
         if let Some(missed) = (from.0..to.0).map(Offset).find(|offset| is_readable(*offset)) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, missed));
             let detail = format!("{name} skipped {what} because it continued at offset {to} instead of offset {from}");
-            self.finding.violate(ctx, Some(Place::new(partition, missed)), detail);
+            self.finding.violate(ctx, ViolationKind("skipped-record"), Some(Place::new(partition, missed)), detail);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, KafkaFault};
+use crate::check::{CheckResult, Claim, KafkaFault, ViolationKind};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct OffsetOrder {
@@ -50,13 +50,13 @@ impl OffsetOrder {
             second.send,
             second.offset,
         );
-        let place = ledger.place(second.offset);
+        let (kind, place) = (ViolationKind("reordered"), ledger.place(second.offset));
         if is_promised {
             self.promised += 1;
-            self.finding.violate_unless(ctx, fault, Some(place), detail);
+            self.finding.violate_unless(ctx, fault, kind, Some(place), detail);
         } else {
             self.unpromised += 1;
-            self.finding.note_unpromised(ctx, place, detail);
+            self.finding.note_unpromised(ctx, kind, place, detail);
         }
     }
 }

@@ -9,7 +9,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, PollFacts};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 
@@ -31,7 +31,7 @@ impl PollOrder {
                 let name = ctx.names.process(ctx.event.process);
                 let place = ctx.names.place(poll.partition, record.offset);
                 let detail = format!("{name} read {place}, although its position was already at offset {expected}");
-                self.finding.violate(ctx, Some(Place::new(poll.partition, record.offset)), detail);
+                self.finding.violate(ctx, ViolationKind("read-before-position"), Some(Place::new(poll.partition, record.offset)), detail);
             }
             expected = record.offset.next().max(expected);
         }

@@ -13,7 +13,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, KafkaFault, Place, Promises};
+use crate::check::{CheckResult, Claim, KafkaFault, Place, Promises, ViolationKind};
 use tribunal_model::event::{Acks, ApiKey, BatchFacts, ClientFact, ControllerFact, Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, ProducerEpoch, ProducerId, Sequence, TopicPartition};
 
@@ -60,7 +60,7 @@ impl ProducerSequences {
             let place = ctx.names.place(partition, batch.base);
             let detail = format!("{place} has sequence number {}, but the log has no earlier batch from producer {}", new.base_sequence, new.id);
             let fault = is_overtaking.then_some(KafkaFault::AnyFirstSequence);
-            self.finding.violate_unless(ctx, fault, Some(Place::new(partition, batch.base)), detail);
+            self.finding.violate_unless(ctx, fault, ViolationKind("wrong-first-sequence"), Some(Place::new(partition, batch.base)), detail);
         }
         if let Some((_, (epoch, next))) = before {
             let expected = if *epoch == new.epoch { *next } else { Sequence::FIRST };
@@ -72,7 +72,7 @@ impl ProducerSequences {
                      {next} in epoch {epoch}",
                     new.base_sequence, new.id, new.epoch,
                 );
-                self.finding.violate(ctx, Some(Place::new(partition, batch.base)), detail);
+                self.finding.violate(ctx, ViolationKind("out-of-sequence"), Some(Place::new(partition, batch.base)), detail);
             }
         }
         note(copy, batch);

@@ -20,7 +20,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{Acks, ClientFact, Fact, ReplicaFact, counted};
 use tribunal_model::ids::{BrokerSet, Offset, ProcessId, TopicPartition};
 
@@ -75,7 +75,7 @@ impl AckOnMinIsr {
                 counted(copies, "replica"),
                 answer.isr,
             );
-            self.finding.violate(ctx, Some(ledger.place(answer.last)), detail);
+            self.finding.violate(ctx, ViolationKind("below-min-isr"), Some(ledger.place(answer.last)), detail);
         }
     }
 
@@ -86,7 +86,7 @@ impl AckOnMinIsr {
             let name = ctx.names.process(ctx.event.process);
             let place = ctx.names.place(partition, offset);
             let detail = format!("{place} was acknowledged to {name} with acks=all, but no leader reported it as committed");
-            self.finding.violate(ctx, Some(Place::new(partition, offset)), detail);
+            self.finding.violate(ctx, ViolationKind("not-committed"), Some(Place::new(partition, offset)), detail);
         }
     }
 }

@@ -8,8 +8,9 @@
 use std::collections::VecDeque;
 use tribunal_model::sorted::SortedMap;
 
+use crate::check::ViolationKind;
 use crate::check::change::ObservedChange;
-use crate::check::finding::{CheckContext, Finding};
+use crate::check::finding::{CheckContext, Finding, Violation};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
@@ -174,11 +175,12 @@ impl AckedRecords {
             first.step,
             ctx.names.process(copy.process),
         );
+        let violation = Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.place(first.offset)), detail).after(first.step);
         let was_given_up = |copy: &LogCopy| {
             ledger.entry(copy, first.offset).is_some_and(|entry| entry.digest == first.digest && ledger.is_given_up(entry.epoch))
         };
         if ledger.is_beyond_promise || ledger.copies().iter().any(was_given_up) {
-            self.finding.note_unpromised(ctx, ledger.place(first.offset), detail);
+            self.finding.add_unpromised(violation);
             // The loss is reported only once. Later leaders are checked only for the records that are still guaranteed.
             let kept = |record: &AckedRecord| has(ledger, copy, *record);
             if let Some(partition) = self.partitions.get_mut(&ledger.partition) {
@@ -188,7 +190,7 @@ impl AckedRecords {
             }
             return;
         }
-        self.finding.violate(ctx, Some(ledger.place(first.offset)), detail);
+        self.finding.add_violation(violation);
     }
 }
 

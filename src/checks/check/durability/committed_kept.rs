@@ -25,7 +25,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{PartitionFacts, TruncationReason};
 use tribunal_model::ids::{BrokerSet, LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -53,7 +53,7 @@ impl CommittedKept {
             let name = ctx.names.process(ctx.event.process);
             let place = ctx.names.place(ledger.partition, to);
             let detail = format!("{name} truncated the committed record at {place} (the committed log ends at offset {})", ledger.committed_end());
-            self.metadata.violate(ctx, Some(ledger.place(to)), detail);
+            self.metadata.violate(ctx, ViolationKind("truncated"), Some(ledger.place(to)), detail);
         }
     }
 
@@ -79,11 +79,12 @@ impl CommittedKept {
         let name = ctx.names.process(ctx.event.process);
         let detail =
             format!("{name} committed a different record at {}, which was already committed", ctx.names.place(ledger.partition, offset));
+        let kind = ViolationKind("overwritten");
         if ledger.is_given_up(epoch) {
-            return self.data.note_unpromised(ctx, ledger.place(offset), detail);
+            return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);
         }
         let finding = if ledger.is_data() { &mut self.data } else { &mut self.metadata };
-        finding.violate(ctx, Some(ledger.place(offset)), detail);
+        finding.violate(ctx, kind, Some(ledger.place(offset)), detail);
     }
 
     fn require(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, role: &str) {
@@ -107,11 +108,12 @@ impl CommittedKept {
             ctx.names.process(process),
             if offset < end { "has a different record at that offset".to_owned() } else { format!("ends at offset {end}") },
         );
+        let kind = ViolationKind("missing-from-replica");
         // Every eligible replica shut down uncleanly. Kafka still elects one of them, even though its log may be missing records.
         if ledger.is_beyond_promise {
-            return self.data.note_unpromised(ctx, ledger.place(offset), detail);
+            return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);
         }
-        self.data.violate(ctx, Some(ledger.place(offset)), detail);
+        self.data.violate(ctx, kind, Some(ledger.place(offset)), detail);
     }
 }
 

@@ -16,7 +16,7 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -59,10 +59,11 @@ impl LeaderCompleteness {
             ctx.names.process(leader),
             if offset < copy.end() { "has a different record there".to_owned() } else { format!("ends at offset {offset}") },
         );
+        let kind = ViolationKind("missing-from-leader");
         if ledger.is_given_up(epoch) {
-            return self.data.note_unpromised(ctx, ledger.place(offset), detail);
+            return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);
         }
-        self.finding(ledger).violate(ctx, Some(ledger.place(offset)), detail);
+        self.finding(ledger).violate(ctx, kind, Some(ledger.place(offset)), detail);
     }
 }
 

@@ -17,7 +17,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::ids::Offset;
 
 #[derive(Clone, Debug, Default)]
@@ -60,7 +60,7 @@ impl Check for StrongIsr {
                 let copies = comparison.first.map(|found| (ledger.copy(found.leader), ledger.copy(found.member), found.offset));
                 if let Some((Some(leader), Some(member), offset)) = copies {
                     let detail = describe(ctx, ledger, leader, member, offset, &format!("the {}", standing(ledger, member)));
-                    self.0.violate(ctx, Some(ledger.place(offset)), detail);
+                    self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.place(offset)), detail);
                 }
             }
             ObservedChange::DiskLied { partition } => self.0.forgive(ctx.event, partition),

@@ -20,7 +20,7 @@ use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::ProcessId;
 
@@ -54,7 +54,7 @@ impl WeakIsr {
     fn compare(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, leader: &LogCopy, member: &LogCopy) {
         if let Some(offset) = ledger.first_difference(leader, member, leader.high_watermark) {
             let detail = describe(ctx, ledger, leader, member, offset, &format!("the leader's local ISR {}", leader.quorum.isr));
-            self.0.violate(ctx, Some(ledger.place(offset)), detail);
+            self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.place(offset)), detail);
         }
     }
 }

@@ -19,7 +19,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{
     ApiKey, ClientFact, CommitFacts, ControllerFact, Event, Fact, GroupFact, GroupId, NetworkFact, OFFSETS_TOPIC, PositionReason,
     offsets_partition,
@@ -133,7 +133,7 @@ impl FetchedOffset {
                 ctx.names.partition(partition),
                 lowest.unwrap_or_default(),
             );
-            self.finding.violate(ctx, lowest.map(|offset| Place { partition, offset }), detail);
+            self.finding.violate(ctx, ViolationKind("stale-offset"), lowest.map(|offset| Place { partition, offset }), detail);
         }
     }
 }

@@ -11,7 +11,7 @@
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{Fact, GroupFact};
 use tribunal_model::ids::Step;
 
@@ -32,24 +32,24 @@ impl NoStaleCommit {
         // group changed in between, the current owners do not show whether the validation was correct.
         let Some(known) = shared.groups.group(group).filter(|known| known.changed_at <= *decided) else { return };
         let what = ctx.names.partition(*partition);
-        let detail = match known.owner(*partition) {
+        let (kind, detail) = match known.owner(*partition) {
             Some(owner) if owner != member => {
                 let name = if member.is_empty() { "a non-member consumer" } else { member.as_str() };
-                format!("{name} committed offset {offset} of {what} for group {group}, but {owner} owns the partition")
+                (ViolationKind("not-the-owner"), format!("{name} committed offset {offset} of {what} for group {group}, but {owner} owns the partition"))
             }
             Some(_) | None if !member.is_empty() && !known.has_member(member) => {
-                format!("{member} committed offset {offset} of {what} for group {group}, although it is not a member")
+                (ViolationKind("not-a-member"), format!("{member} committed offset {offset} of {what} for group {group}, although it is not a member"))
             }
             // Another member may have owned the partition in the meantime and committed a higher offset.
             Some(_) | None if !member.is_empty() && known.is_former_generation(*epoch) => {
-                format!("{member} committed offset {offset} of {what} for group {group} with stale generation {epoch}")
+                (ViolationKind("stale-generation"), format!("{member} committed offset {offset} of {what} for group {group} with stale generation {epoch}"))
             }
             // A commit without a member ID comes from a tool or from a consumer with manual assignment. Such clients may commit
             // while no member owns the partition.
             Some(_) | None => return,
         };
         let fault = shared.owners_by_name(ctx.event.at, group, *partition);
-        self.finding.violate_unless(ctx, fault, Some(Place::new(*partition, *offset)), detail);
+        self.finding.violate_unless(ctx, fault, kind, Some(Place::new(*partition, *offset)), detail);
     }
 }
 

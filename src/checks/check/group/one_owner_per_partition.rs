@@ -20,7 +20,7 @@
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{ClientFact, Fact, GroupId};
 use tribunal_model::ids::{Offset, TopicPartition};
 
@@ -43,7 +43,7 @@ impl OneOwnerPerPartition {
                 let what = ctx.names.partition(*partition);
                 let detail = format!("{name} was assigned {what} in group {group} while member {other} still owned that partition");
                 let fault = shared.owners_by_name(ctx.event.at, group, *partition);
-                self.finding.violate_unless(ctx, fault, Some(Place::new(*partition, Offset::ZERO)), detail);
+                self.finding.violate_unless(ctx, fault, ViolationKind("two-owners"), Some(Place::new(*partition, Offset::ZERO)), detail);
             }
         }
     }
@@ -60,7 +60,7 @@ impl OneOwnerPerPartition {
             let what = ctx.names.place(partition, offset);
             let detail = format!("{name} processed {what} after revoking the partition, which {other} now owns");
             let fault = shared.owners_by_name(ctx.event.at, &consumer.group, partition);
-            self.finding.violate_unless(ctx, fault, Some(place), detail);
+            self.finding.violate_unless(ctx, fault, ViolationKind("processed-after-revocation"), Some(place), detail);
         }
     }
 }

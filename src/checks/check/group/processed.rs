@@ -24,7 +24,7 @@ use tribunal_model::sorted::SortedMap;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::promises::Processing;
-use super::super::{CheckResult, Claim, KafkaFault, Place};
+use super::super::{CheckResult, Claim, KafkaFault, Place, ViolationKind};
 use crate::check::change::ObservedChange;
 use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId, NetworkFact, PollFacts, PositionReason};
@@ -118,7 +118,7 @@ impl ProcessedAtLeastOnce {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, offset));
             let detail = format!("{name} read past {what}, which its group never processed");
             let fault = old_end.filter(|end| position <= *end).map(|_| KafkaFault::SkippedAtFirst);
-            self.finding.violate_unless(ctx, fault, Some(Place { partition, offset }), detail);
+            self.finding.violate_unless(ctx, fault, ViolationKind("read-past"), Some(Place { partition, offset }), detail);
         }
     }
 
@@ -189,7 +189,7 @@ impl ProcessedAtLeastOnce {
         if let Some((offset, holder)) = progress.given_up.range(..committed).find(|(offset, _)| is_readable(**offset)) {
             let (name, what) = (ctx.names.process(*holder), ctx.names.place(partition, *offset));
             let detail = format!("{name} skipped {what}, and its group committed offset {committed}");
-            self.finding.violate(ctx, Some(Place::new(partition, *offset)), detail);
+            self.finding.violate(ctx, ViolationKind("committed-past"), Some(Place::new(partition, *offset)), detail);
         }
     }
 
@@ -330,7 +330,7 @@ impl Check for ProcessedAtMostOnce {
         if !self.processed.entry((processing.group, *partition)).or_default().insert(*offset) {
             let what = ctx.names.place(*partition, *offset);
             let detail = format!("{} processed {what}, which its group had already processed", ctx.names.process(ctx.event.process));
-            self.finding.violate(ctx, Some(Place::new(*partition, *offset)), detail);
+            self.finding.violate(ctx, ViolationKind("reprocessed"), Some(Place::new(*partition, *offset)), detail);
         }
     }
 

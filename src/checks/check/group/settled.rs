@@ -5,7 +5,7 @@
 
 use tribunal_model::sorted::SortedSet;
 
-use super::super::Place;
+use super::super::{Place, ViolationKind};
 use super::{ObservedGroup, ObservedGroups};
 use crate::trace::Names;
 use tribunal_model::event::{GroupId, GroupState};
@@ -16,15 +16,15 @@ pub(in super::super) fn first_unsettled(
     groups: &ObservedGroups,
     partitions: &SortedSet<TopicPartition>,
     names: &Names,
-) -> Option<(Option<Place>, String)> {
+) -> Option<(ViolationKind, Option<Place>, String)> {
     groups.all().find_map(|(id, group)| {
         let wanted: SortedSet<&String> = groups.consumers_of(id).flat_map(|(_, consumer)| consumer.topics.iter()).collect();
         // A group without live consumers is exempt, because its members remain until their sessions expire.
         if wanted.is_empty() {
             return None;
         }
-        let (partition, what) = group_unsettled(groups, id, group, &wanted, partitions, names)?;
-        Some((partition.map(|partition| Place::new(partition, Offset::ZERO)), format!("group {id} did not converge: {what}")))
+        let (kind, partition, what) = group_unsettled(groups, id, group, &wanted, partitions, names)?;
+        Some((kind, partition.map(|partition| Place::new(partition, Offset::ZERO)), format!("group {id} did not converge: {what}")))
     })
 }
 
@@ -35,12 +35,12 @@ fn group_unsettled(
     wanted: &SortedSet<&String>,
     partitions: &SortedSet<TopicPartition>,
     names: &Names,
-) -> Option<(Option<TopicPartition>, String)> {
+) -> Option<(ViolationKind, Option<TopicPartition>, String)> {
     if group.state() != GroupState::Stable {
-        return Some((None, format!("it has live consumers, but its state is {:?}", group.state())));
+        return Some((ViolationKind("group-not-stable"), None, format!("it has live consumers, but its state is {:?}", group.state())));
     }
     if let Some(outsider) = groups.outsider(id) {
-        return Some((None, format!("{} is running but is not a member", names.process(outsider))));
+        return Some((ViolationKind("consumer-not-a-member"), None, format!("{} is running but is not a member", names.process(outsider))));
     }
     let is_wanted = |partition: &&TopicPartition| wanted.contains(&names.topic(partition.topic).into_owned());
     partitions.iter().filter(is_wanted).find_map(|partition| {
@@ -52,11 +52,11 @@ fn group_unsettled(
         };
         let owners = groups.consumers_of(id).filter(|(_, consumer)| consumer.owned.iter().any(is_same));
         let owners: Vec<String> = owners.map(|(process, _)| names.process(process).into_owned()).collect();
-        let what = match owners.as_slice() {
-            [] => format!("no member owns {}", names.partition(*partition)),
+        let (kind, what) = match owners.as_slice() {
+            [] => (ViolationKind("no-owner"), format!("no member owns {}", names.partition(*partition))),
             [_] => return None,
-            many => format!("{} own {} at the same time", many.join(" and "), names.partition(*partition)),
+            many => (ViolationKind("several-owners"), format!("{} own {} at the same time", many.join(" and "), names.partition(*partition))),
         };
-        Some((Some(*partition), what))
+        Some((kind, Some(*partition), what))
     })
 }

@@ -12,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, QuorumRole, RaftFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId};
 
@@ -30,7 +30,7 @@ impl ElectionSafety {
         if first != leader {
             let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
             let detail = format!("the metadata quorum had two leaders in epoch {epoch}: {one} and {other}");
-            self.finding.violate(ctx, None, detail);
+            self.finding.violate(ctx, ViolationKind("two-leaders"), None, detail);
         }
     }
 }

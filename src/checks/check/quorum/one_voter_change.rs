@@ -15,7 +15,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, VoterSetFacts};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, VoterKey};
 
@@ -59,7 +59,7 @@ impl OneVoterChange {
                 "{name} changed the voter set at offset {second} of the metadata log before the change at offset {first} was \
                  committed"
             );
-            self.finding.violate(ctx, None, detail);
+            self.finding.violate(ctx, ViolationKind("concurrent-changes"), None, detail);
         }
     }
 
@@ -78,7 +78,7 @@ impl OneVoterChange {
                     "the voter set committed at offset {} of the metadata log differs from the previous set by {changes} voters",
                     set.offset
                 );
-                self.finding.violate(ctx, None, detail);
+                self.finding.violate(ctx, ViolationKind("several-voters-changed"), None, detail);
             }
         }
         self.committed_end = self.committed_end.max(end);

@@ -22,7 +22,7 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{BrokerSet, Offset};
 
@@ -62,7 +62,7 @@ impl ReplicationQuorumSuperset {
             facts.epoch,
             leader.quorum.maximal,
         );
-        self.0.violate(ctx, Some(ledger.place(Offset::ZERO)), detail);
+        self.0.violate(ctx, ViolationKind("replica-not-awaited"), Some(ledger.place(Offset::ZERO)), detail);
     }
 }
 

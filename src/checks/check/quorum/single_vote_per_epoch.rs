@@ -16,7 +16,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::promises::Promises;
 use crate::check::quorum::is_quorum_state_doubtful;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, RaftFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, ProcessId, VoterKey};
 
@@ -37,7 +37,7 @@ impl SingleVotePerEpoch {
             let name = ctx.names.process(voter);
             let (one, other) = (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
             let detail = format!("{name} voted for both {one} and {other} in epoch {epoch} of the metadata quorum");
-            self.finding.violate(ctx, None, detail);
+            self.finding.violate(ctx, ViolationKind("two-votes"), None, detail);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -34,7 +34,7 @@ impl EpochCache {
         let last_held = copy.gaps.before(start).previous();
         let wrong_before = || last_held.and_then(|before| Some((before, epoch_at(before)?))).filter(|(_, before)| *before >= epoch);
         if let Some((offset, found)) = wrong_there.or_else(wrong_before) {
-            self.report(ctx, ledger, offset, &format!("starts epoch {epoch} at offset {start}, but offset {offset} was written in epoch {found}"));
+            self.report(ctx, ViolationKind("wrong-epoch-start"), ledger, offset, &format!("starts epoch {epoch} at offset {start}, but offset {offset} was written in epoch {found}"));
         }
     }
 
@@ -44,7 +44,8 @@ impl EpochCache {
         let Some(last) = copy.end().previous() else { return };
         let (Some(entry), Some(cached)) = (ledger.entry(copy, last), copy.cache.epoch_at(last)) else { return };
         if cached != Some(entry.epoch) {
-            self.report(ctx, ledger, last, &Self::differs(last, entry.epoch, cached));
+            let (kind, what) = Self::differs(last, entry.epoch, cached);
+            self.report(ctx, kind, ledger, last, &what);
         }
     }
 
@@ -56,21 +57,22 @@ impl EpochCache {
         let kept = recovery.batches.iter().filter(|batch| batch.base >= recovery.start);
         let wrong = kept.map(|batch| (batch.base, batch.leader_epoch, cached(copy, batch.base)));
         if let Some((offset, epoch, cached)) = wrong.into_iter().find(|(_, epoch, cached)| *cached != Some(*epoch)) {
-            self.report(ctx, ledger, offset, &Self::differs(offset, epoch, cached));
+            let (kind, what) = Self::differs(offset, epoch, cached);
+            self.report(ctx, kind, ledger, offset, &what);
         }
     }
 
-    fn differs(offset: Offset, epoch: LeaderEpoch, cached: Option<LeaderEpoch>) -> String {
+    fn differs(offset: Offset, epoch: LeaderEpoch, cached: Option<LeaderEpoch>) -> (ViolationKind, String) {
         match cached {
-            Some(cached) => format!("has epoch {cached} for offset {offset}, which was written in epoch {epoch}"),
-            None => format!("has no epoch for offset {offset}, which was written in epoch {epoch}"),
+            Some(cached) => (ViolationKind("wrong-epoch"), format!("has epoch {cached} for offset {offset}, which was written in epoch {epoch}")),
+            None => (ViolationKind("missing-epoch"), format!("has no epoch for offset {offset}, which was written in epoch {epoch}")),
         }
     }
 
-    fn report(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, what: &str) {
+    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, offset: Offset, what: &str) {
         let name = ctx.names.process(ctx.event.process);
         let detail = format!("the leader epoch cache of {} on {name} {what}", ctx.names.partition(ledger.partition));
-        self.0.violate(ctx, Some(ledger.place(offset)), detail);
+        self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);
     }
 }
 

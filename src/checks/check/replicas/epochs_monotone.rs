@@ -22,7 +22,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::quorum::is_quorum_state_doubtful;
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::config::EpochFencing;
 use tribunal_model::event::{ControllerFact, Fact, PartitionFacts, RaftFact, ReplicaFact, WorldFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
@@ -48,7 +48,7 @@ impl EpochsMonotone {
                 if versions.get(index).is_some_and(|known| known != now) {
                     let detail =
                         format!("two different states of {} were committed with partition epoch {}", ctx.names.partition(partition), now.partition_epoch);
-                    self.finding.violate(ctx, Some(Place::new(partition, Offset::ZERO)), detail);
+                    self.finding.violate(ctx, ViolationKind("partition-epoch-reused"), Some(Place::new(partition, Offset::ZERO)), detail);
                 }
                 return;
             }
@@ -63,7 +63,7 @@ impl EpochsMonotone {
         let gone_back = before.filter(|before| *before > now.epoch).map(|before| (before, now.epoch));
         if let Some((high, low)) = gone_back.or(after.filter(|after| *after < now.epoch).map(|after| (now.epoch, after))) {
             let detail = format!("the leader epoch of {} decreased from {high} to {low}", ctx.names.partition(partition));
-            self.finding.violate(ctx, Some(Place::new(partition, Offset::ZERO)), detail);
+            self.finding.violate(ctx, ViolationKind("leader-epoch-decreased"), Some(Place::new(partition, Offset::ZERO)), detail);
         }
     }
 
@@ -78,7 +78,7 @@ impl EpochsMonotone {
         if epoch < *known {
             let name = ctx.names.process(process);
             let detail = format!("the quorum epoch of {name} decreased from {known} to {epoch}");
-            self.finding.violate(ctx, None, detail);
+            self.finding.violate(ctx, ViolationKind("quorum-epoch-decreased"), None, detail);
         }
         *known = epoch;
     }
@@ -92,6 +92,7 @@ impl EpochsMonotone {
             let (name, what) = (ctx.names.process(follower), ctx.names.partition(partition));
             self.finding.violate(
                 ctx,
+                ViolationKind("stale-fetch-counted"),
                 None,
                 format!("the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier"),
             );

@@ -18,7 +18,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::promises::Promises;
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{ControllerFact, Event, Fact, PartitionFacts};
 use tribunal_model::ids::{BrokerEpoch, BrokerId, BrokerSet, Offset, Step};
 use tribunal_model::time::Instant;
@@ -101,13 +101,13 @@ impl FencedNotInIsr {
             return;
         }
         if let Some(broker) = fenced.iter().find(|broker| facts.isr.contains(*broker)) {
-            self.report(ctx, ledger, &format!("{broker} is fenced but is still in the ISR {}", facts.isr));
+            self.report(ctx, ViolationKind("fenced-member"), ledger, &format!("{broker} is fenced but is still in the ISR {}", facts.isr));
         }
     }
 
     fn judge_joined(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, joined: BrokerId) {
         if self.leaving.contains(joined) {
-            self.report(ctx, ledger, &format!("{joined} joined the ISR {} while it was shutting down", ledger.isr()));
+            self.report(ctx, ViolationKind("joined-during-shutdown"), ledger, &format!("{joined} joined the ISR {} while it was shutting down", ledger.isr()));
         }
         let Some(facts) = &ledger.facts else { return };
         let leader = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch));
@@ -117,13 +117,13 @@ impl FencedNotInIsr {
         if registration.registered_at > proposed_at {
             let isr = ledger.isr();
             let detail = format!("{joined} joined the ISR {isr} based on a proposal for its previous incarnation");
-            self.report(ctx, ledger, &detail);
+            self.report(ctx, ViolationKind("stale-proposal"), ledger, &detail);
         }
     }
 
-    fn report(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, what: &str) {
+    fn report(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, ledger: &PartitionLedger, what: &str) {
         let detail = format!("{}: {what}", ctx.names.partition(ledger.partition));
-        self.finding.violate(ctx, Some(ledger.place(Offset::ZERO)), detail);
+        self.finding.violate(ctx, kind, Some(ledger.place(Offset::ZERO)), detail);
     }
 }
 

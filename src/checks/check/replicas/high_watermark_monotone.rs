@@ -12,7 +12,7 @@
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset};
 
@@ -29,7 +29,7 @@ impl HighWatermarkMonotone {
             let name = ctx.names.process(process);
             let partition = ctx.names.partition(ledger.partition);
             let detail = format!("the high watermark of {partition} on {name} decreased from {old} to {new} within epoch {epoch}");
-            self.0.violate(ctx, Some(ledger.place(new)), detail);
+            self.0.violate(ctx, ViolationKind("decreased"), Some(ledger.place(new)), detail);
         }
     }
 }

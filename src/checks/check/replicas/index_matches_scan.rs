@@ -9,7 +9,7 @@
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{Fact, IndexProbe, LogFact};
 use tribunal_model::ids::Offset;
 
@@ -35,7 +35,7 @@ impl IndexMatchesScan {
             batch(probe.indexed),
             batch(probe.scanned),
         );
-        self.0.violate(ctx, Some(Place::new(probe.partition, probe.offset)), detail);
+        self.0.violate(ctx, ViolationKind("lookup-differs"), Some(Place::new(probe.partition, probe.offset)), detail);
     }
 }
 

@@ -14,7 +14,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::{Ledger, PartitionLedger};
 use crate::check::shared::log_copy::{LogCopy, Misfit};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::ids::{Offset, ProcessId};
 
 #[derive(Clone, Debug, Default)]
@@ -52,12 +52,12 @@ impl LogMatching {
     /// Reports an append that did not start at the log end offset.
     fn judge_misfit(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, process: ProcessId, misfit: Misfit) {
         let name = ctx.names.process(process);
-        let (offset, what) = match misfit {
-            Misfit::Hole(offset) => (offset, format!("{name} left a gap in its log at offset {offset}")),
-            Misfit::Overlap(offset) => (offset, format!("{name} wrote offset {offset} again without truncating its log first")),
+        let (kind, offset, what) = match misfit {
+            Misfit::Hole(offset) => (ViolationKind("gap"), offset, format!("{name} left a gap in its log at offset {offset}")),
+            Misfit::Overlap(offset) => (ViolationKind("overlap"), offset, format!("{name} wrote offset {offset} again without truncating its log first")),
         };
         let detail = format!("{}: {what}", ctx.names.partition(ledger.partition));
-        self.0.violate(ctx, Some(ledger.place(offset)), detail);
+        self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);
     }
 
     /// Returns the finding so that another check can report it under its own name.
@@ -87,7 +87,7 @@ impl LogMatching {
             ctx.names.process(copy.process),
             ctx.names.process(other.process),
         );
-        self.0.violate(ctx, Some(ledger.place(below)), detail);
+        self.0.violate(ctx, ViolationKind("logs-differ"), Some(ledger.place(below)), detail);
     }
 }
 

@@ -16,7 +16,7 @@ use crate::check::change::ObservedChange;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::{Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::Offset;
 
@@ -37,7 +37,7 @@ impl OffsetBounds {
             let partition = ctx.names.partition(ledger.partition);
             let detail = format!("{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
              log end offset {end}");
-            self.0.violate(ctx, Some(ledger.place(high_watermark)), detail);
+            self.0.violate(ctx, ViolationKind("high-watermark"), Some(ledger.place(high_watermark)), detail);
         }
     }
 
@@ -52,7 +52,7 @@ impl OffsetBounds {
             let detail =
                 format!("{partition} on {name} has inconsistent offsets: log start offset {start}, last stable offset {stable}, high \
                  watermark {high_watermark}");
-            self.0.violate(ctx, Some(ledger.place(stable)), detail);
+            self.0.violate(ctx, ViolationKind("last-stable-offset"), Some(ledger.place(stable)), detail);
         }
     }
 }

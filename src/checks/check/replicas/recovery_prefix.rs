@@ -28,7 +28,7 @@ use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::{DiskState, LogCopy};
-use crate::check::{CheckResult, Claim};
+use crate::check::{CheckResult, Claim, ViolationKind};
 use tribunal_model::event::RecoveryFacts;
 use tribunal_model::ids::Offset;
 
@@ -43,14 +43,14 @@ impl RecoveryPrefix {
         self.0.judge();
         let unknown = LogCopy::new(ctx.event.process);
         let old = ledger.copy(ctx.event.process).unwrap_or(&unknown);
-        if let Some((offset, what)) = Self::first_wrong(ledger, old, recovery) {
+        if let Some((kind, offset, what)) = Self::first_wrong(ledger, old, recovery) {
             let name = ctx.names.process(ctx.event.process);
             let detail = format!("{} on {name}: after recovery, {what}", ctx.names.partition(ledger.partition));
-            self.0.violate(ctx, Some(ledger.place(offset)), detail);
+            self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);
         }
     }
 
-    fn first_wrong(ledger: &PartitionLedger, old: &LogCopy, recovery: &RecoveryFacts) -> Option<(Offset, String)> {
+    fn first_wrong(ledger: &PartitionLedger, old: &LogCopy, recovery: &RecoveryFacts) -> Option<(ViolationKind, Offset, String)> {
         let records = recovery.batches.iter().flat_map(|batch| batch.records.iter().map(|record| (batch.leader_epoch, record)));
         // A snapshot may have replaced the beginning of the metadata log (KIP-630), so a higher first offset is not a gap in that
         // log.
@@ -58,16 +58,16 @@ impl RecoveryPrefix {
         for (epoch, record) in records.filter(|(_, record)| record.offset >= old.known_from()) {
             let offset = record.offset;
             if let Some(missing) = (expected.0..offset.0).map(Offset).find(|missing| !old.may_lack(*missing)) {
-                return Some((missing, format!("offset {missing} is missing although later offsets are present")));
+                return Some((ViolationKind("gap"), missing, format!("offset {missing} is missing although later offsets are present")));
             }
             expected = offset.next();
             match ledger.entry(old, offset).or_else(|| old.entry_cut_off(offset)) {
                 Some(entry) if entry.digest == record.digest && entry.epoch == epoch => {}
                 // A batch's checksum does not cover the leader epoch, so a flipped bit in the epoch goes undetected.
                 Some(entry) if entry.digest == record.digest && old.disk == DiskState::Corrupted => {}
-                Some(_) => return Some((offset, format!("offset {offset} contains a different record"))),
+                Some(_) => return Some((ViolationKind("changed-record"), offset, format!("offset {offset} contains a different record"))),
                 None if old.may_hold_more && offset >= old.end() => {}
-                None => return Some((offset, format!("offset {offset} is present although the log previously ended at offset {}", old.end()))),
+                None => return Some((ViolationKind("extra-record"), offset, format!("offset {offset} is present although the log previously ended at offset {}", old.end()))),
             }
         }
         if old.end() == old.start {
@@ -81,7 +81,7 @@ impl RecoveryPrefix {
             DiskState::Corrupted => (old.start, ""),
         };
         (recovery.end < least)
-            .then(|| (recovery.end, format!("the log ends at offset {} instead of offset {least}, although {why}", recovery.end)))
+            .then(|| (ViolationKind("log-too-short"), recovery.end, format!("the log ends at offset {} instead of offset {least}, although {why}", recovery.end)))
     }
 }
 

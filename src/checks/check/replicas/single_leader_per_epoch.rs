@@ -12,7 +12,7 @@ use tribunal_model::sorted::SortedMap;
 
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{ControllerFact, Fact, LogFact, ReplicaFact};
 use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, TopicPartition};
 
@@ -37,7 +37,7 @@ impl SingleLeaderPerEpoch {
         if first != leader {
             let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
             let detail = format!("{} had two leaders in epoch {epoch}: {one} and {other}", ctx.names.partition(partition));
-            self.finding.violate(ctx, Some(Place::new(partition, Offset::ZERO)), detail);
+            self.finding.violate(ctx, ViolationKind("two-leaders"), Some(Place::new(partition, Offset::ZERO)), detail);
         }
     }
 }

@@ -11,7 +11,7 @@
 use super::RequestRights;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{ApiKey, ClientFact, Fact, NetworkFact};
 use tribunal_model::security::Operation;
@@ -37,7 +37,7 @@ impl NoReadWithoutRight {
             Some(Ok(())) => self.0.judge(),
             Some(Err(client)) => {
                 let (who, place) = (escaped(client.principal.as_bytes()), ctx.names.place(partition, offset));
-                self.0.violate(ctx, Some(Place::new(partition, offset)), format!("{who} received {place} without permission to read that topic"));
+                self.0.violate(ctx, ViolationKind("unauthorized-read"), Some(Place::new(partition, offset)), format!("{who} received {place} without permission to read that topic"));
             }
         }
     }

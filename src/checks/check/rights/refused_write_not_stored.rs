@@ -8,7 +8,7 @@
 use super::RequestRights;
 use crate::check::finding::{CheckContext, ClaimPromise, Finding};
 use crate::check::list::{Check, RunEnd, Shared};
-use crate::check::{CheckResult, Claim, Place};
+use crate::check::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::keys::escaped;
 use tribunal_model::event::{ApiKey, Fact, LogFact, NetworkFact, is_internal};
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
@@ -48,6 +48,7 @@ impl RefusedWriteNotStored {
                 let (who, place) = (escaped(client.principal.as_bytes()), ctx.names.place(*partition, batch.base));
                 self.finding.violate(
                     ctx,
+                    ViolationKind("unauthorized-write"),
                     Some(Place::new(*partition, batch.base)),
                     format!("{who} wrote {place} without permission to write to that topic"),
                 );

@@ -10,7 +10,7 @@ use crate::check::group::ObservedGroups;
 use crate::check::group::rest::Rest;
 use crate::check::promises::Promises;
 use crate::check::shared::state::SharedState;
-use crate::check::{KafkaFault, Place};
+use crate::check::{KafkaFault, Place, ViolationKind};
 use tribunal_model::event::{GroupFact, GroupId};
 use tribunal_model::time::{Duration, Instant};
 
@@ -19,8 +19,8 @@ const CHANGE: Duration = Duration::from_secs(1);
 /// The maximum number of consecutive postponements. A cluster that never stops changing has not converged.
 const PUT_OFF_MAX: u32 = 3;
 
-/// The location and description of something that has not converged.
-pub(in crate::check) type Unsettled = (Option<Place>, String);
+/// The kind, location and description of something that has not converged.
+pub(in crate::check) type Unsettled = (ViolationKind, Option<Place>, String);
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuietTime {
@@ -123,7 +123,7 @@ impl QuietTime {
             self.due = Some(now.plus(CHANGE));
             return None;
         }
-        let place = unsettled.as_ref().and_then(|(place, _)| *place).filter(|_| is_of_group);
+        let place = unsettled.as_ref().and_then(|(_, place, _)| *place).filter(|_| is_of_group);
         let is_half_assigned = |place: Place| state.groups.all().any(|(_, group)| group.is_half_assigned(place.partition));
         let fault = place.filter(|place| is_half_assigned(*place)).map(|_| KafkaFault::HalfAssigned);
         if unsettled.is_some() {

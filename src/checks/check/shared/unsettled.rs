@@ -1,6 +1,7 @@
 //! Finds the parts of a cluster that have not converged.
 
 use super::quiet::Unsettled;
+use crate::check::ViolationKind;
 use crate::check::group::settled;
 use crate::check::shared::ledger::PartitionLedger;
 use crate::check::shared::log_copy::LogCopy;
@@ -12,18 +13,18 @@ use tribunal_model::time::Instant;
 /// Returns the first convergence failure in the cluster, ignoring consumer groups.
 pub(super) fn first_unsettled(state: &SharedState, now: Instant) -> Option<Unsettled> {
     if state.sends.open() > 0 {
-        return Some((None, format!("a producer is still waiting: no response arrived for {}", counted(state.sends.open(), "send"))));
+        return Some((ViolationKind("unanswered-send"), None, format!("a producer is still waiting: no response arrived for {}", counted(state.sends.open(), "send"))));
     }
     if !state.quorum_time.is_led() && state.live.has_voter_majority() {
-        return Some((None, "the metadata quorum has no leader, although a majority of the voters is running".to_owned()));
+        return Some((ViolationKind("no-quorum-leader"), None, "the metadata quorum has no leader, although a majority of the voters is running".to_owned()));
     }
     if let Some((broker, end)) = state.live.behind(now) {
         let detail = format!("{broker} has applied the metadata log only up to offset {end}, but the committed log ends at offset {}", state.live.metadata_end);
-        return Some((None, detail));
+        return Some((ViolationKind("stale-metadata"), None, detail));
     }
     state.ledger.data_partitions().find_map(|partition| {
-        let (offset, what) = partition_unsettled(state, partition, now)?;
-        Some((Some(partition.place(offset)), format!("{}: {what}", state.names.partition(partition.partition))))
+        let (kind, offset, what) = partition_unsettled(state, partition, now)?;
+        Some((kind, Some(partition.place(offset)), format!("{}: {what}", state.names.partition(partition.partition))))
     })
 }
 
@@ -42,7 +43,7 @@ pub(super) fn first_unsettled_group(state: &SharedState) -> Option<Unsettled> {
     settled::first_unsettled(&state.groups, &known, &state.names)
 }
 
-fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: Instant) -> Option<(Offset, String)> {
+fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: Instant) -> Option<(ViolationKind, Offset, String)> {
     let facts = partition.facts.as_ref()?;
     let replicas: BrokerSet = facts.replicas.iter().copied().collect();
     let is_offline = |broker| partition.copy(ProcessId::Broker(broker)).is_some_and(|copy| copy.is_offline);
@@ -52,7 +53,7 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     if partition.candidates().iter().all(|broker| !live.contains(broker)) {
         return None;
     }
-    let leaderless = || Some((Offset::ZERO, format!("the partition has no leader in epoch {}", facts.epoch)));
+    let leaderless = || Some((ViolationKind("no-partition-leader"), Offset::ZERO, format!("the partition has no leader in epoch {}", facts.epoch)));
     let Some(leader) = facts.leader.filter(|leader| live.contains(*leader)) else { return leaderless() };
     let Some(leader) = partition.copy(ProcessId::Broker(leader)) else { return leaderless() };
     // An election alone is not enough, because the broker rejects clients until it has become the leader in this epoch.
@@ -60,7 +61,7 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
         return leaderless();
     }
     if facts.isr != live {
-        return Some((Offset::ZERO, format!("the ISR is {}, but the live replicas are {live}", facts.isr)));
+        return Some((ViolationKind("incomplete-isr"), Offset::ZERO, format!("the ISR is {}, but the live replicas are {live}", facts.isr)));
     }
     // Live groups and transactions keep writing to the internal topics, so those logs are compared at a slightly earlier end
     // offset.
@@ -73,6 +74,7 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     let is_below_min_isr = !facts.elr.is_empty() || (waits_for_min_isr && wanted.is_some_and(|wanted| facts.isr.len() < wanted));
     if leader.high_watermark < end && !is_below_min_isr {
         return Some((
+            ViolationKind("stuck-high-watermark"),
             leader.high_watermark,
             format!("the high watermark is stuck at offset {}, but the log ends at offset {end}", leader.high_watermark),
         ));
@@ -81,9 +83,9 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
         let copy = partition.copy(ProcessId::Broker(broker));
         let copy_end = copy.map_or(Offset::ZERO, LogCopy::end);
         if copy_end < end || (copy_end > end && !is_internal) {
-            return Some((copy_end.min(end), format!("the leader's log ends at offset {end}, but the log of {broker} ends at offset {copy_end}")));
+            return Some((ViolationKind("log-ends-differ"), copy_end.min(end), format!("the leader's log ends at offset {end}, but the log of {broker} ends at offset {copy_end}")));
         }
         let offset = partition.first_difference(leader, copy?, end)?;
-        Some((offset, format!("the log of {broker} differs from the leader's log at offset {offset}")))
+        Some((ViolationKind("logs-differ"), offset, format!("the log of {broker} differs from the leader's log at offset {offset}")))
     })
 }

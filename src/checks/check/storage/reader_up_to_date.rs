@@ -20,7 +20,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim};
+use super::super::{CheckResult, Claim, ViolationKind};
 use super::chains::Chains;
 use crate::check::change::ObservedChange;
 use crate::check::shared::ledger::PartitionLedger;
@@ -68,8 +68,9 @@ impl ReaderUpToDate {
         }
         self.finding.judge();
         if let Some(wrong) = reader.wrong.values().min_by_key(|wrong| wrong.missing) {
+            let kind = if wrong.present.is_some() { ViolationKind("stale-value") } else { ViolationKind("missing-value") };
             let detail = wrong.words(ctx, ledger);
-            self.finding.violate(ctx, Some(ledger.place(wrong.missing)), detail);
+            self.finding.violate(ctx, kind, Some(ledger.place(wrong.missing)), detail);
         }
     }
 }

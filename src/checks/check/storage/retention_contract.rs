@@ -29,7 +29,7 @@ use super::super::counts::Counts;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
 use super::super::promises::Promises;
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use super::Keeping;
 use super::overdue::Overdue;
 use super::shelf::{Shelf, ShelfSegment};
@@ -73,11 +73,11 @@ impl RetentionContract {
         let what = found.out_of_order().or_else(|| {
             // The broker may be using any of these configuration versions, so the deletion is valid if at least one version allows
             // it.
-            let refusals: Option<Vec<String>> = rules.map(|config| found.refusal(config)).collect();
+            let refusals: Option<Vec<_>> = rules.map(|config| found.refusal(config)).collect();
             refusals.and_then(|mut refusals| refusals.pop())
         });
-        if let Some(what) = what {
-            self.violate(ctx, ctx.event.process, Place::new(facts.partition, facts.base), &what);
+        if let Some((kind, what)) = what {
+            self.violate(ctx, kind, ctx.event.process, Place::new(facts.partition, facts.base), &what);
             return None;
         }
         let kept = kept.filter(|_| facts.why == RetentionReason::Time)?;
@@ -119,7 +119,7 @@ impl RetentionContract {
         }
         if let Some((process, partition, segment, since)) = wrong {
             let what = format!("still exists, although it has been eligible for deletion since {since} or earlier");
-            self.violate(ctx, process, Place::new(partition, segment.base), &what);
+            self.violate(ctx, ViolationKind("deletion-overdue"), process, Place::new(partition, segment.base), &what);
         }
     }
 
@@ -132,10 +132,10 @@ impl RetentionContract {
         self.shelves.entry((ctx.event.process, partition)).or_default()
     }
 
-    fn violate(&mut self, ctx: CheckContext<'_>, process: ProcessId, segment: Place, what: &str) {
+    fn violate(&mut self, ctx: CheckContext<'_>, kind: ViolationKind, process: ProcessId, segment: Place, what: &str) {
         let (partition, name) = (ctx.names.partition(segment.partition), ctx.names.process(process));
         let detail = format!("the segment at offset {} of {partition} on {name} {what}", segment.offset);
-        self.finding.violate(ctx, Some(segment), detail);
+        self.finding.violate(ctx, kind, Some(segment), detail);
     }
 }
 
@@ -250,35 +250,35 @@ struct DeletedSegment<'a> {
 
 impl DeletedSegment<'_> {
     /// Describes why the deletion is invalid under every configuration, or returns `None`.
-    fn out_of_order(&self) -> Option<String> {
+    fn out_of_order(&self) -> Option<(ViolationKind, String)> {
         if let Some(first) = self.first.filter(|first| *first < self.facts.base) {
-            return Some(format!("was deleted before the older records that start at offset {first}"));
+            return Some((ViolationKind("deleted-out-of-order"), format!("was deleted before the older records that start at offset {first}")));
         }
-        (self.facts.end > self.high_watermark).then(|| format!("was deleted, although it extends past the high watermark ({})", self.high_watermark))
+        (self.facts.end > self.high_watermark).then(|| (ViolationKind("deleted-above-high-watermark"), format!("was deleted, although it extends past the high watermark ({})", self.high_watermark)))
     }
 
     /// Describes why `config` does not allow the deletion, or returns `None` if the deletion is allowed.
-    fn refusal(&self, config: &TopicConfig) -> Option<String> {
+    fn refusal(&self, config: &TopicConfig) -> Option<(ViolationKind, String)> {
         let is_deleting = config.cleanup_policy.delete;
         match self.facts.why {
             // DeleteRecords (KIP-107) moved the log start offset, and segments below that offset are deleted under any
             // `cleanup.policy`.
             RetentionReason::BelowLogStart => (self.facts.end > self.start)
-                .then(|| format!("was deleted for being below the log start offset, but it extends past that offset ({})", self.start)),
+                .then(|| (ViolationKind("deleted-above-log-start"), format!("was deleted for being below the log start offset, but it extends past that offset ({})", self.start))),
             RetentionReason::Time | RetentionReason::Size if !is_deleting => {
-                Some("was deleted, although cleanup.policy does not include delete".to_owned())
+                Some((ViolationKind("deleted-against-policy"), "was deleted, although cleanup.policy does not include delete".to_owned()))
             }
             RetentionReason::Time => {
                 let youngest = self.youngest();
                 let is_due = is_older(youngest, config, Timestamp(self.wall.0.saturating_add(1)));
                 let (age, kept) = (self.wall.0.saturating_sub(youngest.0), config.retention_ms);
-                (!is_due).then(|| format!("was deleted when it was {age} ms old by the broker's clock, but retention.ms is {kept}"))
+                (!is_due).then(|| (ViolationKind("deleted-before-retention-ms"), format!("was deleted when it was {age} ms old by the broker's clock, but retention.ms is {kept}")))
             }
             RetentionReason::Size => {
                 let gone = self.segment.map_or(self.facts.size, |segment| segment.size);
                 let size = if self.segment.is_some() { self.size } else { self.facts.log_size };
                 (!is_too_large(gone, size, config)).then(|| {
-                    format!("was deleted when it held {gone} of the log's {size} bytes, but retention.bytes is {:?}", config.retention_bytes.0)
+                    (ViolationKind("deleted-within-retention-bytes"), format!("was deleted when it held {gone} of the log's {size} bytes, but retention.bytes is {:?}", config.retention_bytes.0))
                 })
             }
         }

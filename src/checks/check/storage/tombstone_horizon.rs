@@ -11,7 +11,7 @@ use tribunal_model::sorted::SortedMap;
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use tribunal_model::event::{CleanedFacts, Fact, LogFact, WorldFact};
 use tribunal_model::ids::{Offset, ProcessId, TopicPartition};
 use tribunal_model::time::Timestamp;
@@ -39,7 +39,7 @@ impl TombstoneHorizon {
                 old.0,
                 horizon.0,
             );
-            self.finding.violate(ctx, Some(Place::new(cleaned.partition, *batch)), detail);
+            self.finding.violate(ctx, ViolationKind("horizon-moved"), Some(Place::new(cleaned.partition, *batch)), detail);
         }
     }
 

@@ -10,7 +10,7 @@
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 
 #[derive(Clone, Debug, Default)]
@@ -23,14 +23,14 @@ impl AtomicTransactions {
     fn judge(&mut self, ctx: CheckContext<'_>, applications: &ApplicationTransactions, index: usize, record: Option<Place>) {
         let Some(transaction) = applications.get(index) else { return };
         self.finding.judge();
-        let wrong = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
-            (_, true, true) => "was partly committed and partly aborted",
-            (KnownOutcome::Committed, _, true) => "was acknowledged as committed, but some of its records were aborted",
-            (KnownOutcome::Aborted, true, _) => "was aborted by the application, but some of its records were committed",
+        let (kind, wrong) = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
+            (_, true, true) => (ViolationKind("partly-committed"), "was partly committed and partly aborted"),
+            (KnownOutcome::Committed, _, true) => (ViolationKind("committed-but-aborted"), "was acknowledged as committed, but some of its records were aborted"),
+            (KnownOutcome::Aborted, true, _) => (ViolationKind("aborted-but-committed"), "was aborted by the application, but some of its records were committed"),
             _ => return,
         };
         let detail = format!("transaction {} of {} {wrong}", transaction.number, transaction.id);
-        self.finding.violate(ctx, record, detail);
+        self.finding.violate(ctx, kind, record, detail);
     }
 }
 

@@ -16,7 +16,7 @@ use tribunal_model::sorted::SortedMap;
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, Place};
+use super::super::{CheckResult, Claim, Place, ViolationKind};
 use crate::check::shared::ledger::PartitionLedger;
 use tribunal_model::event::{ClientFact, Fact, GroupFact, GroupId};
 use tribunal_model::ids::{Offset, ProcessId, SendId, TopicPartition};
@@ -63,7 +63,7 @@ impl ExactlyOnce {
                 let (first, last) =
                     (ctx.names.place(first.partition, first.offset), ctx.names.place(second.partition, second.offset));
                 let detail = format!("group {group} committed two output records for {of}, at {first} and {last}");
-                self.finding.violate(ctx, Some(*second), detail);
+                self.finding.violate(ctx, ViolationKind("duplicate-output"), Some(*second), detail);
             }
         }
     }
@@ -128,7 +128,7 @@ impl Check for ExactlyOnce {
             if let Some(missing) = (first.0..committed.0).map(Offset).find(is_missing) {
                 let place = end.names.place(*partition, missing);
                 let detail = format!("{place} has no committed output record, although group {group} committed offset {committed}");
-                self.finding.violate_at_end(ledger.place(missing), detail);
+                self.finding.violate_at_end(ViolationKind("missing-output"), ledger.place(missing), detail);
             }
         }
         self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)

@@ -11,7 +11,7 @@ use tribunal_model::sorted::{SortedMap, SortedSet};
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim};
+use super::super::{CheckResult, Claim, ViolationKind};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::event::{
     ApiKey, ClientFact, Fact, MessageFacts, NetworkFact, TransactionCall, TransactionFact, TransactionalId,
@@ -80,7 +80,7 @@ impl Check for FencedForAReason {
                     let client = ctx.names.process(ctx.event.process);
                     let detail =
                         format!("{client} was fenced during {}, although no other producer uses the transactional ID `{id}`", call.text());
-                    self.finding.violate(ctx, None, detail);
+                    self.finding.violate(ctx, ViolationKind("fenced-without-rival"), None, detail);
                 }
             }
             Fact::Client(_) => self.has_operator = true,

@@ -12,7 +12,7 @@
 use super::super::change::ObservedChange;
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim, KafkaFault};
+use super::super::{CheckResult, Claim, KafkaFault, ViolationKind};
 use super::CoordinatedIds;
 use crate::check::shared::ledger::Ledger;
 use tribunal_model::event::{Fact, NetworkFact, Purpose, ReplicaFact};
@@ -39,7 +39,7 @@ impl TransactionsComplete {
         for (coordinator, id, state) in coordinated.prepared() {
             let is_held_up = self.unanswered.keys().any(|(waiting, _)| *waiting == coordinator);
             let fault = is_held_up.then_some(KafkaFault::UnansweredMarkers);
-            self.finding.violate_unless(ctx, fault, None, format!("transaction {id} is stuck in state {}", state.text()));
+            self.finding.violate_unless(ctx, fault, ViolationKind("stuck-transaction"), None, format!("transaction {id} is stuck in state {}", state.text()));
         }
     }
 }
@@ -59,7 +59,7 @@ impl StableOffsetAdvances {
                 let detail =
                     format!("producer {producer} has a hanging transaction at {place}: the transaction is open, but the coordinator does \
                      not know about it");
-                self.finding.violate(ctx, Some(partition.place(first)), detail);
+                self.finding.violate(ctx, ViolationKind("hanging-transaction"), Some(partition.place(first)), detail);
             }
         }
     }
@@ -96,7 +96,7 @@ impl Check for TransactionsComplete {
                 self.unanswered.insert((*coordinator, ctx.event.process), None);
                 let detail = format!("{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that \
                  coordinator's transactions", ctx.event.process);
-                self.finding.violate_unless(ctx, Some(KafkaFault::UnansweredMarkers), None, detail);
+                self.finding.violate_unless(ctx, Some(KafkaFault::UnansweredMarkers), ViolationKind("unanswered-markers"), None, detail);
             }
             Fact::Network(NetworkFact::ConnectionClosed { server, .. }) => {
                 if let Some(given_up) = self.unanswered.get_mut(&(ctx.event.process, *server)) {

@@ -7,7 +7,7 @@
 
 use super::super::finding::{CheckContext, ClaimPromise, Finding};
 use super::super::list::{Check, RunEnd, Shared};
-use super::super::{CheckResult, Claim};
+use super::super::{CheckResult, Claim, ViolationKind};
 use super::applications::{ApplicationTransactions, KnownOutcome};
 use super::log::Fate;
 use crate::check::shared::ledger::PartitionLedger;
@@ -25,17 +25,17 @@ impl ReadCommitted {
             let Some(fate) = ledger.transactions.fate(record.offset) else { continue };
             self.finding.judge();
             let sent_in = applications.of(ledger.partition, record.digest).and_then(|index| applications.get(index));
-            let wrong = match fate {
-                Fate::Open => "whose transaction was still open",
-                Fate::Aborted => "whose transaction was aborted",
+            let (kind, wrong) = match fate {
+                Fate::Open => (ViolationKind("open-transaction"), "whose transaction was still open"),
+                Fate::Aborted => (ViolationKind("aborted-transaction"), "whose transaction was aborted"),
                 Fate::Committed if sent_in.is_some_and(|transaction| transaction.outcome == KnownOutcome::Aborted) => {
-                    "whose transaction the application had aborted"
+                    (ViolationKind("aborted-by-application"), "whose transaction the application had aborted")
                 }
                 Fate::Committed => continue,
             };
             let place = ctx.names.place(ledger.partition, record.offset);
             let detail = format!("{} read {place}, {wrong}", ctx.names.process(ctx.event.process));
-            self.finding.violate(ctx, Some(ledger.place(record.offset)), detail);
+            self.finding.violate(ctx, kind, Some(ledger.place(record.offset)), detail);
         }
     }
 }

@@ -9,7 +9,7 @@ use tribunal::CLAIMS;
 use tribunal::check::{Counts, KafkaFault};
 use tribunal::marks::{MARKS, Mark};
 use tribunal::time::Duration;
-use tribunal::trial::batch::{Batch, COUNTS, Failure, Loss, Repeats, Spared, Wait};
+use tribunal::trial::batch::{Batch, COUNTS, Failure, FailureKind, Loss, Repeats, Spared, Wait};
 
 use super::report::Repeat;
 use crate::commands::json::of_counts;
@@ -85,6 +85,7 @@ pub(crate) fn line_of(batch: &Batch) -> String {
     let some_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
     let failures = batch.failures.iter().map(|it| json!([it.seed, it.check, it.detail, batch.lengths.get(&it.seed)]));
+    let failure_kinds = batch.failures_with_kinds().map(|(_, kind)| kind.and_then(StoredKind::new));
     let losses = batch.losses.iter().map(|it| json!([it.seed, it.records, it.detail]));
     let waits = batch.waits.iter().map(|it| json!([it.seed, it.length.0, it.detail]));
     let repeats = batch.repeats.iter().map(|it| json!([it.seed, it.stored, it.read]));
@@ -93,6 +94,7 @@ pub(crate) fn line_of(batch: &Batch) -> String {
     let mut line = json!({
         "seeds": batch.done,
         "failures": failures.collect::<Vec<_>>(),
+        "failure_kinds": failure_kinds.collect::<Vec<_>>(),
         "losses": losses.collect::<Vec<_>>(),
         "waits": waits.collect::<Vec<_>>(),
         "repeats": repeats.collect::<Vec<_>>(),
@@ -110,12 +112,43 @@ pub(crate) fn line_of(batch: &Batch) -> String {
     line.to_string()
 }
 
+/// The JSON form of a [`FailureKind`], such as `{"violation":"record-lost"}`.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum StoredKind {
+    Violation(String),
+    WrongCount(String),
+}
+
+impl StoredKind {
+    /// Returns `None` for the kinds that arise only with services and custom checks, which `explore` does not run.
+    fn new(kind: &FailureKind) -> Option<Self> {
+        match kind {
+            FailureKind::Violation(kind) => Some(Self::Violation(kind.clone())),
+            FailureKind::WrongCount(name) => Some(Self::WrongCount(name.clone())),
+            _ => None,
+        }
+    }
+}
+
+impl From<StoredKind> for FailureKind {
+    fn from(kind: StoredKind) -> Self {
+        match kind {
+            StoredKind::Violation(kind) => Self::Violation(kind),
+            StoredKind::WrongCount(name) => Self::WrongCount(name),
+        }
+    }
+}
+
 /// A line as it is read. What is empty is not written.
 #[derive(Deserialize)]
 struct Line {
     seeds: Vec<u64>,
     #[serde(default)]
     failures: Vec<(u64, String, String, Option<u64>)>,
+    /// The kind of each entry in `failures`. Files written by earlier releases do not have this field.
+    #[serde(default)]
+    failure_kinds: Vec<Option<StoredKind>>,
     #[serde(default)]
     losses: Vec<(u64, u64, String)>,
     #[serde(default)]
@@ -141,10 +174,15 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     let line: Line = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut batch = Batch { done: line.seeds.iter().copied().collect(), ..Batch::default() };
     batch.seeds = batch.done.len() as u64;
+    let mut kinds = line.failure_kinds.into_iter();
     for (seed, check, detail, events) in line.failures {
         let names = CLAIMS.iter().map(|claim| claim.name).chain([COUNTS]);
         let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("there is no check `{check}`"))?;
-        batch.failures.push(Failure { seed, check, detail });
+        let failure = Failure { seed, check, detail };
+        match kinds.next().flatten() {
+            Some(kind) => batch.add_failure(failure, kind.into()),
+            None => batch.failures.push(failure),
+        }
         batch.lengths.extend(events.map(|events| (seed, events)));
     }
     batch.failed = batch.failures.iter().map(|failure| failure.seed).collect::<std::collections::BTreeSet<_>>().len() as u64;
@@ -168,4 +206,30 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
         *batch.counts.by_name_mut(&name).ok_or_else(|| format!("there is no count `{name}`"))? = count;
     }
     Ok(batch)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_preserves_the_kind_of_each_failure() {
+        let mut batch = Batch { seeds: 2, done: [1, 2].into(), ..Batch::default() };
+        let failure = |seed, check| Failure { seed, check, detail: "the same text".to_owned() };
+        batch.add_failure(failure(1, "converges"), FailureKind::Violation("incomplete-isr".to_owned()));
+        batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("acked".to_owned()));
+        batch.add_failure(failure(1, COUNTS), FailureKind::WrongCount("reads".to_owned()));
+        batch.add_failure(failure(2, "converges"), FailureKind::Violation("no-partition-leader".to_owned()));
+        let read = read_line(&line_of(&batch)).expect("the line is valid");
+        assert_eq!((&read.failures, &read.failure_kinds), (&batch.failures, &batch.failure_kinds));
+        assert_eq!(read.kinds().len(), 4);
+    }
+
+    #[test]
+    fn failures_in_a_line_without_kinds_are_grouped_by_check() {
+        let line = r#"{"seeds":[1,2],"events":20,"turns":9,"failures":[[1,"converges","one",12],[2,"converges","two",8]]}"#;
+        let read = read_line(line).expect("the line is valid");
+        let [kind] = read.kinds().try_into().expect("one check failed");
+        assert_eq!((read.failed, kind.count, kind.shortest.seed), (2, 2, 2));
+    }
 }

@@ -1,0 +1,86 @@
+//! Tests that failures are classified by what happened, regardless of the text in their messages.
+
+use std::panic::catch_unwind;
+
+use rdkafka::config::ClientConfig;
+use rdkafka::error::KafkaResult;
+use rdkafka::producer::{FutureProducer, FutureRecord};
+use tribunal::service::{Env, service};
+use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, FailureKind, RunState, Scenario, testing};
+
+fn two_topics() -> Scenario {
+    let scenario = Scenario::builder("kinds").duration(Duration::from_secs(2));
+    scenario.topic("orders", |topic| topic).topic("invoices", |topic| topic).build().expect("the scenario is valid")
+}
+
+#[test]
+fn an_error_and_a_panic_are_not_confused_by_their_text() {
+    let returns_error = service("panicked", async |_| Err::<(), _>("the database panicked")).run(&two_topics(), 0);
+    assert_eq!(returns_error.failure_kinds, [FailureKind::ServiceError]);
+    let panics = async |env: Env| assert_eq!(env.incarnation(), u32::MAX, "ended with an error");
+    assert_eq!(service("error", panics).run(&two_topics(), 0).failure_kinds, [FailureKind::ServicePanicked]);
+}
+
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the service must block its thread")]
+fn a_stuck_service_is_not_run_again_whatever_its_name() {
+    let stuck = service("error-panicked", async |_| std::thread::sleep(std::time::Duration::from_secs(60)));
+    let batch = stuck.run_seeds(&two_topics(), 0..1);
+    let [(failure, kind)] = batch.failures_with_kinds().collect::<Vec<_>>().try_into().expect("there is one failure");
+    assert_eq!(kind, Some(&FailureKind::ServiceStuck));
+    assert!(!failure.detail.contains("tribunal watch"), "writing a trace would repeat the run: {}", failure.detail);
+}
+
+/// Writes one order with the key `a`, followed by an invoice for each of `invoices`.
+async fn write(invoices: &[&str]) -> KafkaResult<()> {
+    let producer: FutureProducer = ClientConfig::new().create()?;
+    for (topic, key) in [("orders", "a")].into_iter().chain(invoices.iter().map(|key| ("invoices", *key))) {
+        let record = FutureRecord::to(topic).key(key).payload("one book");
+        producer.send(record, std::time::Duration::ZERO).await.map_err(|(error, _)| error)?;
+    }
+    Ok(())
+}
+
+#[test]
+fn each_distinguishes_missing_duplicate_and_unexpected_records() {
+    let kinds = |invoices: &'static [&'static str]| {
+        service("billing", move |_| write(invoices)).each("orders", "invoices").run(&two_topics(), 0).failure_kinds
+    };
+    assert_eq!(kinds(&["a"]), []);
+    assert_eq!(kinds(&[]), [FailureKind::MissingOutput]);
+    assert_eq!(kinds(&["a", "a"]), [FailureKind::DuplicateOutput]);
+    assert_eq!(kinds(&["a", "b"]), [FailureKind::UnexpectedOutput]);
+}
+
+/// A check that fails at the first acknowledgment, with a message that resembles the report of an unexercised check.
+struct MisleadingMessage;
+
+impl CustomCheck for MisleadingMessage {
+    fn name(&self) -> &'static str {
+        "misleading-message"
+    }
+
+    fn after(&mut self, event: &Event, _: RunState<'_>) -> Result<(), String> {
+        let is_acknowledgment = matches!(event.fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
+        if is_acknowledgment { Err("the audit was skipped, so nothing was tested".to_owned()) } else { Ok(()) }
+    }
+
+    fn cases(&self) -> u64 {
+        1
+    }
+}
+
+#[test]
+fn a_custom_check_is_shrunk_whatever_its_message_says() {
+    let message = || {
+        let scenario = Scenario::builder("audit")
+            .duration(Duration::from_secs(2))
+            .topic("orders", |topic| topic)
+            .topic("unused", |topic| topic)
+            .producer("shop", "orders", |producer| producer.records_per_second(10));
+        testing::assert_passed_with(&scenario.build().expect("the scenario is valid"), 0..1, || MisleadingMessage);
+    };
+    let message = *catch_unwind(message).expect_err("the check fails").downcast::<String>().expect("the panic has a message");
+    assert!(message.contains("[[producers]]") && !message.contains("unused"), "the scenario was shrunk: {message}");
+    assert!(message.contains("tribunal watch"), "{message}");
+}
