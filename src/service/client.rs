@@ -1,6 +1,8 @@
-//! The Kafka clients of a service, as calls and replies. `tribunal-rdkafka` gives them the API of a library.
+//! A low-level call-and-reply interface to a service's Kafka clients. The `tribunal-rdkafka` crate implements the `rdkafka` API on
+//! top of this module.
 //!
-//! A client belongs to one life of its service. What is called after a crash is ignored, so that destructors may call what they like.
+//! Each client belongs to one incarnation of its service. Calls made after that incarnation has crashed are ignored, so destructors
+//! can safely call the client.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -18,11 +20,11 @@ use crate::ids::Incarnation;
 use crate::time::{Duration, Timestamp};
 
 thread_local! {
-    /// The service whose code runs on this thread.
+    /// The service that is currently running on this thread.
     static HERE: RefCell<Option<Here>> = const { RefCell::new(None) };
 }
 
-/// Where code of a service runs.
+/// Identifies a running service incarnation and its host.
 #[derive(Clone)]
 pub(super) struct Here {
     host: Rc<Host>,
@@ -30,7 +32,7 @@ pub(super) struct Here {
     pub(super) incarnation: Incarnation,
 }
 
-/// While it lives, this thread runs code of a service.
+/// A guard that marks this thread as running a service until the guard is dropped.
 pub(super) struct Entered;
 
 impl Drop for Entered {
@@ -46,19 +48,19 @@ impl Here {
     }
 
     fn get() -> Option<Self> {
-        // A destructor of the thread may ask when the place is gone.
+        // A thread-local destructor may call this function after `HERE` has been destroyed.
         HERE.try_with(|here| here.borrow().clone()).ok().flatten()
     }
 }
 
-/// Logs a line of the service that runs on this thread, if there is one.
+/// Records a log line for the service that is running on this thread, if any.
 pub(super) fn log(line: String) {
     if let Some(here) = Here::get() {
         here.host.try_with_world(|world, process| world.log(process, line), here.service);
     }
 }
 
-/// The calls of a service that have no reply yet, or whose reply nobody has taken.
+/// A service's pending calls. A call is pending until the service has taken its reply.
 #[derive(Debug, Default)]
 pub(super) struct Calls {
     last: u32,
@@ -77,7 +79,7 @@ impl Calls {
         *self = Self::default();
     }
 
-    /// Notes a reply. Returns who waits for it.
+    /// Stores a reply and returns the waker of the task that is waiting for it.
     pub(super) fn put(&mut self, number: u32, reply: ClientReply) -> Option<Waker> {
         let call = self.waiting.get_mut(&number)?;
         call.reply = Some(reply);
@@ -91,7 +93,7 @@ impl Calls {
     }
 }
 
-/// A Kafka client of a service. Clones are the same client.
+/// A handle to one of a service's Kafka clients. Clones refer to the same client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KafkaClient {
     service: usize,
@@ -101,19 +103,19 @@ pub struct KafkaClient {
 }
 
 impl KafkaClient {
-    /// Creates a producer. `None` outside of a service.
+    /// Creates a producer. Returns `None` if called outside a service.
     #[must_use]
     pub fn producer(client_id: &str, config: ProducerConfig) -> Option<Self> {
         Self::open(ClientCall::OpenProducer(client_id.to_owned(), Box::new(config)))
     }
 
-    /// Creates a consumer. `None` outside of a service.
+    /// Creates a consumer. Returns `None` if called outside a service.
     #[must_use]
     pub fn consumer(client_id: &str, config: ConsumerConfig) -> Option<Self> {
         Self::open(ClientCall::OpenConsumer(client_id.to_owned(), Box::new(config)))
     }
 
-    /// Creates an admin. `None` outside of a service.
+    /// Creates an admin client. Returns `None` if called outside a service.
     #[must_use]
     pub fn admin(client_id: &str) -> Option<Self> {
         Self::open(ClientCall::OpenAdmin(client_id.to_owned()))
@@ -123,7 +125,7 @@ impl KafkaClient {
         let here = Here::get()?;
         let number = here.host.calls(here.service).map(|mut calls| {
             let number = calls.clients;
-            calls.clients = number.checked_add(1).expect("a service has less than 256 Kafka clients in one life");
+            calls.clients = number.checked_add(1).expect("a service can create at most 255 Kafka clients per incarnation");
             number
         })?;
         let client = Self { service: here.service, incarnation: here.incarnation, number, thread: thread::current().id() };
@@ -131,20 +133,20 @@ impl KafkaClient {
         Some(client)
     }
 
-    /// The life that this client belongs to, if its code runs on this thread.
+    /// Returns the incarnation that owns this client, if that incarnation is running on this thread.
     fn here(&self) -> Option<Here> {
         Here::get().filter(|here| here.service == self.service && here.incarnation == self.incarnation)
     }
 
-    /// Calls the client. The call leaves at once, whether the reply is awaited or not.
+    /// Sends a call to the client. The call is sent immediately, even if the reply is never awaited.
     ///
     /// # Panics
     ///
-    /// On another thread than that of the service, which the world could not stop and go on with.
+    /// Panics if called outside the service's thread, because the simulator cannot suspend and resume other threads.
     pub fn call(&self, call: ClientCall) -> Reply {
         assert!(
             thread::current().id() == self.thread,
-            "a Kafka client of a simulated service works in its async tasks, not in `thread::spawn` or `spawn_blocking`"
+            "a simulated service must use its Kafka clients in async tasks, not in `thread::spawn` or `spawn_blocking`"
         );
         let number = self.here().and_then(|here| {
             let number = here.host.calls(here.service).map(|mut calls| {
@@ -159,7 +161,7 @@ impl KafkaClient {
         Reply { client: self.clone(), number }
     }
 
-    /// Calls the client, whose reply does not matter.
+    /// Sends a call to the client and discards the reply.
     pub fn tell(&self, call: ClientCall) {
         if let Some(here) = self.here() {
             self.send(&here, 0, call);
@@ -172,23 +174,23 @@ impl KafkaClient {
     }
 }
 
-/// What the wall clock of this service shows, in ms. `None` outside of a service.
+/// Returns the current service's wall-clock time in milliseconds, or `None` if called outside a service.
 #[must_use]
 pub fn wall_clock() -> Option<Timestamp> {
     let here = Here::get()?;
     here.host.with_world(|world, process| world.clocks(process).1, here.service)
 }
 
-/// The reply to a call. It never comes to a client of an earlier life.
+/// A future for the reply to a call. The future never completes if the client belongs to an earlier incarnation.
 #[derive(Debug)]
-#[must_use = "the call is made, but its reply is lost"]
+#[must_use = "the call is still sent, but its reply is discarded"]
 pub struct Reply {
     client: KafkaClient,
     number: Option<u32>,
 }
 
 impl Reply {
-    /// Takes the reply if it is there.
+    /// Takes the reply if it has arrived.
     pub fn try_take(&mut self) -> Option<ClientReply> {
         let here = self.client.here()?;
         let reply = here.host.calls(here.service)?.take(self.number?);
@@ -198,9 +200,9 @@ impl Reply {
         reply
     }
 
-    /// Blocks the service until the reply is there, or `timeout` is over. No other task of the service runs meanwhile.
+    /// Blocks the service until the reply arrives or `timeout` expires. The service's other tasks do not run during the wait.
     ///
-    /// A crash of the process, or the end of the run, ends the task.
+    /// If the process crashes or the run ends during the wait, the calling task is terminated.
     pub fn wait(&mut self, timeout: Option<Duration>) -> Option<ClientReply> {
         let (Some(here), Some(number)) = (self.client.here(), self.number) else { return None };
         match here.host.block(&here, number, timeout) {
@@ -210,7 +212,7 @@ impl Reply {
                 }
                 reply
             }
-            // No panic of the service, so it prints nothing.
+            // The service did not panic, so unwind without printing a panic message.
             Err(gone) => resume_unwind(Box::new(gone)),
         }
     }

@@ -1,9 +1,10 @@
-//! The closures that a service gives to `spawn_blocking`.
+//! Runs a service's `spawn_blocking` closures deterministically.
 //!
-//! They run on one thread, in their order, and only while the runtime waits for them. So all of them are done before simulated time goes
-//! on, and what they wake runs in the same order each time.
+//! The closures run in order on a single thread, and only while the runtime is waiting for them. As a result, all closures finish
+//! before simulated time advances, and the tasks that they wake always run in the same order.
 //!
-//! Invariant: while tasks run, that thread stands at a gate, which is itself a closure.
+//! Invariant: while async tasks are running, the blocking thread waits at a *gate*, which is a closure that blocks until the
+//! runtime opens it.
 
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
@@ -17,9 +18,9 @@ struct Gates {
 
 #[derive(Debug, Default)]
 struct GateState {
-    /// The gate that the thread has come to.
+    /// The latest gate that the blocking thread has reached.
     reached: u64,
-    /// All gates up to this one are open.
+    /// The highest open gate. All earlier gates are open too.
     open: u64,
 }
 
@@ -47,16 +48,16 @@ impl Gates {
     }
 }
 
-/// The closures of one life of a service.
+/// Controls the blocking thread of one service incarnation.
 #[derive(Debug, Default)]
 pub(super) struct Closures {
     gates: Arc<Gates>,
-    /// The gate at which the thread stands.
+    /// The gate at which the blocking thread is waiting.
     gate: u64,
 }
 
 impl Closures {
-    /// For a runtime that has one thread for closures.
+    /// Queues the first gate. The runtime must have exactly one blocking thread.
     pub(super) fn begin(runtime: &Runtime) -> Self {
         let mut closures = Self::default();
         closures.add_gate(runtime);
@@ -69,13 +70,13 @@ impl Closures {
         runtime.spawn_blocking(move || gates.stand_at(gate));
     }
 
-    /// How many wait.
+    /// Returns the number of queued closures.
     #[cfg(tokio_unstable)]
     pub(super) fn waiting(runtime: &Runtime) -> usize {
         runtime.metrics().blocking_queue_depth()
     }
 
-    /// Runs all that wait.
+    /// Runs all queued closures and waits for them to finish.
     pub(super) fn run(&mut self, runtime: &Runtime) {
         let former = self.gate;
         self.add_gate(runtime);

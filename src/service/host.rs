@@ -1,10 +1,11 @@
-//! Runs a world with services: turns of the world until a service has something to do, then the service until it waits.
+//! Runs a simulation that includes services. The host steps the simulator until a service has work to do, then runs that service
+//! until it has to wait.
 //!
-//! The world, and all code of services, run on one thread, which has a madsim runtime around it: so the system's clock and its random
-//! numbers are the run's. Checks run on the thread of the caller.
+//! The simulator and all service code share one thread inside a madsim runtime, which makes the system clock and random numbers
+//! deterministic. Checks run on the caller's thread.
 //!
-//! Invariant: a service runs at the time of the world at which its clock has reached a whole millisecond, or at which a reply has left its
-//! client. Nothing runs while its process is paused or down.
+//! Invariant: a service runs only when its clock reaches a whole millisecond or when one of its clients returns a reply. A service
+//! never runs while its process is paused or down.
 
 use std::rc::Rc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
@@ -21,17 +22,17 @@ use crate::sim::host::{HostKind, Observer, RunOptions, RunSummary, summary};
 use crate::sim::world::{LocatedEvent, World};
 use crate::time::{Duration, Instant};
 
-/// The latest time at which services begin. A fault may keep topics from being created.
+/// The time at which services start even if the scenario's topics do not exist yet. A fault can prevent topics from being created.
 const BEGIN_BY: Instant = Instant(10_000_000);
-/// The number of events in a batch for the caller.
+/// The number of events in each batch sent to the caller.
 const BATCH: usize = 1_024;
-/// The number of batches that may wait for it.
+/// The maximum number of event batches queued for the caller.
 const BATCHES: usize = 16;
-/// A service that runs for so long without waiting for anything will never wait: so many looks, one a second.
+/// The number of consecutive watchdog checks, one per second, after which a service that has not yielded counts as stuck.
 const PATIENCE: usize = 10;
 const LOOK_EVERY: std::time::Duration = std::time::Duration::from_secs(1);
 
-/// A program that has ended by itself.
+/// Describes a service function that returned or panicked.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Ended {
     pub(super) service: String,
@@ -44,11 +45,11 @@ pub(super) struct Ended {
 pub(super) struct ServiceRun {
     pub(super) summary: RunSummary,
     pub(super) ended: Vec<Ended>,
-    /// The run was given up: a service does not wait for anything.
+    /// The name of the service that never yielded, if the run was abandoned for that reason.
     pub(super) stuck: Option<String>,
 }
 
-/// A service in a run.
+/// The state of one service during a run.
 struct Slot {
     service: Service,
     process: ProcessId,
@@ -56,42 +57,42 @@ struct Slot {
     pub(super) calls: Mutex<Calls>,
 }
 
-/// A run with services. Clients of services find it by their thread, see `client`.
+/// The shared state of a run with services. Kafka clients find the host through a thread-local variable in the `client` module.
 pub(super) struct Host {
     world: Mutex<World>,
     slots: Vec<Slot>,
     events: Mutex<EventSender>,
     ended: Mutex<Vec<Ended>>,
-    /// For the caller's patience.
+    /// The progress that the caller's watchdog monitors.
     running: Arc<Mutex<Running>>,
     bootstrap_servers: String,
-    /// The topics that services find when they begin. Empty from then on.
+    /// The topics that must exist before services start. The list is cleared when the services start.
     awaited: Mutex<Vec<String>>,
     end: Instant,
     seed: u64,
 }
 
-/// The service whose code runs.
+/// Tracks which service is currently running.
 #[derive(Debug, Default)]
 struct Running {
     name: Option<String>,
-    /// Counts how often code of a service has begun to run.
+    /// A counter that increases whenever service code starts or stops running.
     number: u64,
-    /// How many closures of `spawn_blocking` run one after the other. Each may take as long as a task.
+    /// The number of `spawn_blocking` closures that are running in sequence. Each closure gets the same time limit as a task.
     closures: usize,
 }
 
-/// Why the world has stopped.
+/// The reason why the simulator stopped advancing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stop {
-    /// The wanted time has come.
+    /// The simulation reached the requested time.
     Reached,
-    /// A service has a reply, or its process has started or ended.
+    /// A service received a reply, or its process started or stopped.
     News,
     Over,
 }
 
-/// Passes the events on in batches.
+/// Sends events to the caller in batches.
 struct EventSender {
     batch: Vec<LocatedEvent>,
     channel: SyncSender<Vec<LocatedEvent>>,
@@ -102,14 +103,15 @@ impl EventSender {
         world.take_events(&mut self.batch);
         if self.batch.len() >= BATCH || all {
             let batch = std::mem::replace(&mut self.batch, Vec::with_capacity(BATCH + 64));
-            // The caller has panicked, and reports that itself.
+            // Sending fails only if the caller has panicked, and the caller reports its own panic.
             self.channel.send(batch).ok();
         }
     }
 }
 
 fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // A panic of a service may leave a lock poisoned. What it guards is whole: no code of a service runs under it.
+    // A panicking service may poison a lock. The guarded data is still consistent, because service code never runs under these
+    // locks.
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -119,8 +121,8 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service
     let running = Arc::<Mutex<Running>>::default();
     let (scenario, options, services, watched) = (scenario.clone(), options.clone(), services.to_vec(), Arc::clone(&running));
     let (result, results) = sync_channel(1);
-    // Not scoped: a service that never waits keeps its thread for ever.
-    #[allow(clippy::disallowed_methods, reason = "this host runs each world on a thread of its own")]
+    // The thread is not scoped, because a stuck service blocks it forever.
+    #[allow(clippy::disallowed_methods, reason = "this host runs each simulation on a dedicated thread")]
     let thread = std::thread::spawn(move || {
         let ran = in_simulated_time(options.seed, move || Host::run(&scenario, &options, services, channel, watched));
         result.send(ran).ok();
@@ -139,12 +141,14 @@ pub(super) fn run(scenario: &Scenario, options: &RunOptions, services: &[Service
     }
     match results.recv() {
         Ok(ran) => ran,
-        // A panic outside of the services: a fault of the simulator.
-        Err(_) => std::panic::resume_unwind(thread.join().expect_err("it has ended without a result")),
+        // The panic happened outside the services, so it is a bug in the simulator.
+        Err(_) => {
+            std::panic::resume_unwind(thread.join().expect_err("the simulation thread must have panicked if it sent no result"))
+        }
     }
 }
 
-/// Observes the events until the run is over. Returns the service that runs for too long, if one does.
+/// Passes events to `observe` until the run ends. If a service gets stuck, returns that service's name.
 fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Running>, observe: Observer<'_>) -> Option<String> {
     let (mut number, mut looks) = (0, 0);
     loop {
@@ -169,7 +173,7 @@ fn watch(batches: &Receiver<Vec<LocatedEvent>>, running: &Mutex<Running>, observ
 #[cfg(all(madsim, feature = "madsim"))]
 fn in_simulated_time<T>(seed: u64, run: impl FnOnce() -> T) -> T {
     let mut runtime = madsim::runtime::Runtime::with_seed_and_config(seed, madsim::Config::default());
-    // `spawn_blocking` has a thread of its own.
+    // `spawn_blocking` needs a real operating system thread.
     runtime.set_allow_system_thread(true);
     runtime.block_on(async { run() })
 }
@@ -179,9 +183,9 @@ fn in_simulated_time<T>(_: u64, run: impl FnOnce() -> T) -> T {
     run()
 }
 
-/// Lets the system's clock show this. It cannot go back.
+/// Advances the system clock to `wall`. The clock never moves backward.
 #[cfg(all(madsim, feature = "madsim"))]
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "it is the clock that services read")]
+#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "services read this clock")]
 fn set_system_clock(wall: crate::time::Timestamp) {
     let wall = std::time::Duration::from_millis(u64::try_from(wall.0).unwrap_or(0));
     let shown = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH).unwrap_or_default();
@@ -219,8 +223,8 @@ impl Host {
         });
         logs::captured(|| host.run_to_end());
         let mut world = locked(&host.world);
-        // The last event is that of the end.
-        assert!(world.begin().is_none(), "the end of the run was reached");
+        // This call emits the final event, which marks the end of the run.
+        assert!(world.begin().is_none(), "the simulation must have no work left at the end of the run");
         locked(&host.events).take(&mut world, true);
         let summary = summary(&world, HostKind::Inline);
         drop(world);
@@ -241,18 +245,18 @@ impl Host {
         }
     }
 
-    /// The earliest time at which a timer of a service may fire.
+    /// Returns the earliest time at which any service's timer can fire.
     fn next_tick(&self) -> Instant {
         let world = locked(&self.world);
         let tick = |slot: &Slot| {
             let life = locked(&slot.life);
-            // After a pause the process takes its next turn, which is news.
+            // A paused process needs no timer, because resuming the process wakes its service.
             Some(world.time_at(slot.process, life.as_ref()?.next_tick())).filter(|_| !world.is_paused(slot.process))
         };
         self.slots.iter().filter_map(tick).min().unwrap_or(Instant(u64::MAX)).max(world.now())
     }
 
-    /// Runs turns of the world until a service has news, or until `limit`.
+    /// Steps the simulator until a service has work to do or the time reaches `limit`.
     fn advance(&self, limit: Instant) -> Stop {
         let mut world = locked(&self.world);
         let mut events = locked(&self.events);
@@ -273,7 +277,8 @@ impl Host {
         }
     }
 
-    /// Passes replies on, and begins and ends the lives of services as the world has. Returns whether there was anything.
+    /// Delivers replies, and starts or stops service incarnations to match their simulated processes. Returns whether any service
+    /// was affected.
     fn deliver(&self, world: &mut World) -> bool {
         let mut has_news = false;
         let mut awaited = locked(&self.awaited);
@@ -287,7 +292,7 @@ impl Host {
             let mut life = locked(&slot.life);
             if life.as_ref().map(|life| life.incarnation) != incarnation {
                 has_news = true;
-                // A program that has ended by itself is not called again before its process restarts.
+                // A service function that has finished is not called again until its process restarts.
                 locked(&slot.calls).clear();
                 let former = life.take();
                 *life = incarnation.map(|incarnation| self.begin(slot, incarnation, world));
@@ -312,7 +317,7 @@ impl Host {
         Life::begin(&slot.service, env, incarnation, mono, self.seed)
     }
 
-    /// Runs a service if it has something to do.
+    /// Runs a service if it has work to do.
     fn run_service(self: &Rc<Self>, index: usize) {
         let Some(slot) = self.slots.get(index) else { return };
         let (mono, wall, is_paused) = {
@@ -331,7 +336,7 @@ impl Host {
         self.note_running(None, 0);
         let mut life = locked(&slot.life);
         let Some(present) = life.as_mut().filter(|life| life.incarnation == incarnation) else {
-            // Its process has crashed while it waited in a call.
+            // The service's process crashed during a blocking call.
             drop(life);
             return drop((runnable, here));
         };
@@ -359,7 +364,7 @@ impl Host {
         Some(act(&mut locked(&self.world), slot.process))
     }
 
-    /// The same, unless the world is being changed right now.
+    /// Like [`Host::with_world`], but does nothing if the simulator is currently locked.
     pub(super) fn try_with_world(&self, act: impl FnOnce(&mut World, ProcessId), service: usize) {
         if let (Some(slot), Ok(mut world)) = (self.slots.get(service), self.world.try_lock()) {
             act(&mut world, slot.process);
@@ -370,8 +375,10 @@ impl Host {
         self.slots.get(service).map(|slot| locked(&slot.calls))
     }
 
-    /// A task of a service waits for a reply without letting others run, as with one thread: the world goes on until it is there.
-    /// `None`: `timeout` is over. Errors: the process has crashed, or the run is over.
+    /// Runs the simulation until a reply arrives, without running any other service task. This models a blocking call on a
+    /// single-threaded runtime.
+    ///
+    /// Returns `Ok(None)` if `timeout` expires, and an error if the process crashes or the run ends.
     pub(super) fn block(&self, here: &Here, number: u32, timeout: Option<Duration>) -> Result<Option<ClientReply>, Gone> {
         let slot = self.slots.get(here.service).ok_or(Gone)?;
         let deadline = {
@@ -387,7 +394,7 @@ impl Host {
             if stop == Stop::Over || !is_alive {
                 return Err(Gone);
             }
-            // A process that is paused does not notice that its time is over.
+            // A paused process cannot notice that its timeout has expired.
             let is_paused = locked(&self.world).is_paused(slot.process);
             if stop == Stop::Reached && !is_paused {
                 break None;
@@ -401,6 +408,6 @@ impl Host {
     }
 }
 
-/// The process of a service has crashed while it waited, or the run is over: its task ends.
+/// The unwind payload that terminates a blocked task when its process crashes or the run ends.
 #[derive(Debug)]
 pub(super) struct Gone;

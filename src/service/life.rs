@@ -1,9 +1,9 @@
-//! One life of a service: a tokio runtime on one thread, whose clock stands still except when the host moves it.
+//! One incarnation of a service: a single-threaded tokio runtime whose clock advances only when the host moves it.
 //!
-//! tokio does not tell when its next timer is due. But timers fall on whole milliseconds after the start of a runtime, so the host runs it
-//! once in each, besides when one of its clients has something for it.
+//! Tokio does not expose the deadline of its next timer. However, timers fire only at whole milliseconds after the runtime starts.
+//! The host therefore runs the runtime once per millisecond, and whenever one of the service's clients returns a reply.
 //!
-//! Invariant: the runtime runs until no task can go on, and its clock does not move meanwhile.
+//! Invariant: the runtime runs until no task can make progress, and its clock does not advance during that time.
 
 use std::future::{Future, poll_fn};
 use std::pin::pin;
@@ -22,7 +22,7 @@ use crate::time::{Duration, Instant};
 /// The resolution of tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
 
-/// Tells when no task of a runtime can go on.
+/// Detects when no task in a runtime can make progress.
 #[derive(Debug, Default)]
 struct Idle(Mutex<IdleState>);
 
@@ -37,12 +37,12 @@ impl Idle {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The thread is about to wait: every task has run as far as it can.
+    /// Called when the runtime is about to park its thread, which means that every task is waiting.
     fn note_parked(&self) {
         let mut state = self.state();
         state.has_parked = true;
         let waiting = state.waiting.take();
-        // The waker is code of the runtime, which must not run under the lock.
+        // The waker calls into the runtime, so the lock must be released first.
         drop(state);
         waiting.into_iter().for_each(Waker::wake);
     }
@@ -65,20 +65,20 @@ pub(super) struct Life {
     pub(super) incarnation: Incarnation,
     runtime: Arc<Runtime>,
     idle: Arc<Idle>,
-    /// `None` while it runs, as the program.
+    /// The blocking thread's controller, or `None` while the service is running.
     #[cfg(tokio_unstable)]
     closures: Option<Closures>,
-    /// `None` while it runs, and after its end.
+    /// The service's main future, or `None` while the future is running and after it has finished.
     program: Option<Program>,
-    /// The monotonic clock of the process when the runtime was made.
+    /// The process's monotonic time when the runtime was created.
     begun: Instant,
-    /// What tokio's clock shows, on that clock.
+    /// The time on tokio's clock, expressed as the process's monotonic time.
     now: Instant,
-    /// A client has something for it, or it has not run yet.
+    /// Whether the service has a new reply or has not run yet.
     pub(super) has_news: bool,
 }
 
-/// A life that is to run on this thread.
+/// The parts of an incarnation that are needed to run it on this thread.
 pub(super) struct Runnable {
     pub(super) program: Option<Program>,
     #[cfg(tokio_unstable)]
@@ -101,8 +101,8 @@ impl Life {
         }
         #[cfg(not(tokio_unstable))]
         let _ = seed;
-        let runtime = Arc::new(builder.build().expect("a runtime without sockets needs nothing of the system"));
-        // Within the runtime: a program may make timers before it is polled.
+        let runtime = Arc::new(builder.build().expect("building a runtime without I/O cannot fail"));
+        // Enter the runtime first, because the service function may create timers before its future is polled.
         let program = {
             let _entered = runtime.enter();
             Program::new((service.program)(env))
@@ -120,20 +120,20 @@ impl Life {
         }
     }
 
-    /// When the clock of the process shows the next millisecond in which a timer may fire.
+    /// Returns the next time on the process's clock at which a timer can fire.
     pub(super) fn next_tick(&self) -> Instant {
         let ticks = self.now.since(self.begun).0 / TICK.0 + 1;
         self.begun.plus(Duration(ticks * TICK.0))
     }
 
-    /// Notes the time, by the clock of the process. Returns how much has passed on tokio's clock.
+    /// Records the current time on the process's clock and returns how far tokio's clock must advance.
     pub(super) fn pass(&mut self, now: Instant) -> Duration {
         let passed = now.since(self.now);
         self.now = now;
         passed
     }
 
-    /// Notes that it runs now.
+    /// Moves the service's future into a [`Runnable`] so that the host can run it.
     pub(super) fn take_turn(&mut self, now: Instant) -> Runnable {
         self.has_news = false;
         let passed = self.pass(now);
@@ -147,7 +147,7 @@ impl Life {
         }
     }
 
-    /// Takes the program back after a run.
+    /// Takes the service's future back after it has run.
     pub(super) fn keep(&mut self, ran: Runnable) {
         self.program = ran.program;
         #[cfg(tokio_unstable)]
@@ -156,21 +156,22 @@ impl Life {
         }
     }
 
-    /// Drops all tasks. What they call while they are dropped is ignored, see `client`.
+    /// Drops all tasks. The `client` module ignores any calls that their destructors make.
     pub(super) fn end(self) {
         {
             let _entered = self.runtime.enter();
             drop(self.program);
         }
         if let Ok(runtime) = Arc::try_unwrap(self.runtime) {
-            // Not `drop`, which waits for closures that may sleep.
+            // Dropping the runtime would wait for blocking closures, which may be sleeping.
             runtime.shutdown_background();
         }
     }
 }
 
 impl Runnable {
-    /// Runs until no task can go on. Returns how the program has ended, if it has. `before_closures` hears how many run next.
+    /// Runs the service until no task can make progress. If the service function finishes, returns how it ended. Before each batch
+    /// of `spawn_blocking` closures, `before_closures` is called with the size of the batch.
     pub(super) fn run(&mut self, before_closures: impl Fn(usize)) -> Option<ProgramEnd> {
         let mut end = None;
         let (runtime, idle) = (Arc::clone(&self.runtime), Arc::clone(&self.idle));
@@ -197,7 +198,7 @@ impl Runnable {
         end
     }
 
-    /// Returns whether there were any.
+    /// Runs the queued `spawn_blocking` closures and returns whether there were any.
     #[cfg(tokio_unstable)]
     fn run_closures(&mut self, before: impl Fn(usize)) -> bool {
         let (waiting, closures) = (Closures::waiting(&self.runtime), self.closures.as_mut());
@@ -207,15 +208,17 @@ impl Runnable {
         true
     }
 
-    /// Without tokio's metrics nobody knows. They run when the machine likes, see `trial::missing_flags`.
+    /// Always returns `false`, because queued closures cannot be counted without tokio's unstable metrics. The operating system
+    /// then decides when the closures run (see `trial::missing_flags`).
     #[cfg(not(tokio_unstable))]
-    #[allow(clippy::unused_self, reason = "the other one needs it")]
+    #[allow(clippy::unused_self, reason = "the `tokio_unstable` version needs `self`")]
     fn run_closures(&mut self, _: impl Fn(usize)) -> bool {
         false
     }
 }
 
-/// Moves tokio's clock within a call of a task, which waits for it: the first poll does that, and the rest is not needed.
+/// Advances tokio's clock from inside a blocking call. The first poll of `advance` moves the clock, so the future does not need to
+/// complete.
 pub(super) fn move_clock(passed: Duration) {
     let advance = pin!(tokio::time::advance(std::time::Duration::from_micros(passed.0)));
     let _ = advance.poll(&mut Context::from_waker(Waker::noop()));

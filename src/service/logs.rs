@@ -1,4 +1,5 @@
-//! What services log with `tracing` or `log` becomes events of the run. What they print with `println!` does not: it goes to the terminal.
+//! Records a service's `tracing` and `log` output as events of the run. Output from `println!` is not captured and goes to the
+//! terminal.
 
 use std::fmt::{Debug, Write as _};
 
@@ -7,14 +8,14 @@ use tracing::level_filters::LevelFilter;
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Level, Metadata, Subscriber};
 
-/// The crates of the simulator, whose lines are not the service's.
+/// The log target prefixes of the simulator's own crates. Lines with these targets are not recorded.
 const NOT_OF_SERVICES: [&str; 3] = ["madsim", "tokio", "tribunal::"];
 
 struct Lines;
 
-/// Runs a function whose logged lines are events.
+/// Calls `run` and records its log output as events.
 pub(super) fn captured<T>(run: impl FnOnce() -> T) -> T {
-    // `log` has one logger for the whole program. If the program has chosen one, its lines go there.
+    // The `log` crate has a single global logger. If the program has already installed a logger, `log` output goes there instead.
     if log::set_logger(&Lines).is_ok() {
         log::set_max_level(log::LevelFilter::Info);
     }
@@ -62,7 +63,7 @@ impl Subscriber for Lines {
     fn event(&self, event: &Event<'_>) {
         let mut text = LineText(String::new());
         if *event.metadata().level() != Level::INFO {
-            // Writing to a String does not fail.
+            // Writing to a `String` cannot fail.
             let _ = write!(text.0, "{}: ", event.metadata().level());
         }
         event.record(&mut text);

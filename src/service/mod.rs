@@ -1,23 +1,29 @@
-//! Your own service in the simulated world: an async function with its Kafka clients, on the replicated cluster, under any seed.
+//! Runs your own async service, together with its Kafka clients, inside the simulated cluster (feature `service`).
 //!
-//! [`service`] names it, [`ServiceTrial`] runs it and judges its records as `tribunal test` judges a program. Its clients are those of the
-//! crate `tribunal-rdkafka`, which has the API of `rdkafka`; [`client`] is what that crate is built on.
+//! Pass a name and an async function to [`service`]. The resulting [`ServiceTrial`] runs the function with any number of seeds and
+//! checks its records in the same way as `tribunal test`. The function creates its Kafka clients with the `tribunal-rdkafka` crate,
+//! which has the same API as `rdkafka` and is built on the [`client`] module.
 //!
-//! A service has a tokio runtime of its own, whose clock only the world moves. A crash of its process drops all its tasks, a restart calls
-//! the function again, a pause keeps it from running.
+//! Each service has a separate tokio runtime whose clock follows simulated time. Crashing the service's process drops all of its
+//! tasks, restarting the process calls the function again, and pausing the process suspends the service.
 //!
-//! | to understand | read |
+//! # Determinism
+//!
+//! Two runs with the same seed are identical as long as the service does not get the time or random numbers from the operating
+//! system. Building with `--cfg madsim` makes most of those calls deterministic too, and `--cfg tokio_unstable` makes `select!`
+//! deterministic. Use [`ServiceTrial::verify`] to test whether a service is deterministic.
+//!
+//! # Source layout
+//!
+//! | module | purpose |
 //! |---|---|
-//! | a run with services: who runs when | `host` |
-//! | one life of a service: its runtime and its clock | `life` |
-//! | the function that runs | `program` |
-//! | what it gives to `spawn_blocking` | `closures` |
-//! | calls of its Kafka clients, with and without waiting | [`client`] |
-//! | what it logs | `logs` |
-//! | many seeds, verdicts, traces | `trial` |
-//!
-//! Two runs of one seed are equal if the service does not ask the machine for time or random numbers. With `--cfg madsim` most of such
-//! questions get equal answers, too, and with `--cfg tokio_unstable` so does `select!`: see [`ServiceTrial::verify`].
+//! | `host` | schedules the simulator and the services |
+//! | `life` | holds the runtime and clock of one service incarnation |
+//! | `program` | polls the service's main future |
+//! | `closures` | runs `spawn_blocking` closures |
+//! | [`client`] | handles blocking and async calls to Kafka clients |
+//! | `logs` | captures log output |
+//! | `trial` | runs seeds, reports failures and writes traces |
 
 pub mod client;
 #[cfg(tokio_unstable)]
@@ -35,7 +41,7 @@ use std::sync::Arc;
 
 pub use trial::{ServiceOutcome, ServiceTrial};
 
-/// What a service knows of its place in the world.
+/// The environment that is passed to a service function.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Env {
     name: String,
@@ -44,7 +50,7 @@ pub struct Env {
 }
 
 impl Env {
-    /// Its name in the scenario.
+    /// Returns the service's name in the scenario.
     #[must_use]
     pub fn name(&self) -> &str {
         &self.name
@@ -63,16 +69,16 @@ impl Env {
         self.incarnation()
     }
 
-    /// For `bootstrap.servers`.
+    /// Returns the value to use for `bootstrap.servers`.
     #[must_use]
     pub fn bootstrap_servers(&self) -> &str {
         &self.bootstrap_servers
     }
 }
 
-/// How a service may end: with nothing, or with a result.
+/// A type that a service function can return: `()`, a `Result` or `!`.
 pub trait Ending: 'static {
-    /// The error, as text.
+    /// Returns the error message if the service failed.
     fn error(self) -> Option<String>;
 }
 
@@ -84,13 +90,13 @@ impl Ending for () {
 
 impl<T: 'static, E: Display + 'static> Ending for Result<T, E> {
     fn error(self) -> Option<String> {
-        // With the causes, if the error prints them so.
+        // The alternate format includes the chain of causes for error types that support it.
         self.err().map(|error| format!("{error:#}"))
     }
 }
 
 mod never {
-    /// What a function returns. It gives a name to the type of `loop {}`, which stable Rust cannot write alone.
+    /// Extracts a function's return type. This trait makes it possible to name the never type `!` in stable Rust.
     pub trait Returning {
         type Output;
     }
@@ -100,7 +106,7 @@ mod never {
     }
 }
 
-/// A service that goes on for ever.
+/// Supports service functions that loop forever.
 impl Ending for <fn() -> ! as never::Returning>::Output {
     fn error(self) -> Option<String> {
         self
@@ -109,7 +115,7 @@ impl Ending for <fn() -> ! as never::Returning>::Output {
 
 type ProgramFunction = Arc<dyn Fn(Env) -> Pin<Box<dyn Future<Output = Option<String>>>> + Send + Sync>;
 
-/// A function that runs as a process of the world.
+/// A named function that runs as a simulated process.
 #[derive(Clone)]
 struct Service {
     name: String,
@@ -136,7 +142,10 @@ impl Service {
     }
 }
 
-/// A service under its name in the scenario (`[[services]]`). A scenario that does not name it gets it at the end.
+/// Creates a test that runs `program` as the service `name`.
+///
+/// The name refers to a `[[services]]` entry in the scenario. If the scenario has no such entry, the service is added after the
+/// scenario's other clients.
 ///
 /// ```
 /// use tribunal::{Duration, Scenario};

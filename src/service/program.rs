@@ -1,6 +1,6 @@
-//! The program of a service: a future that its runtime polls beside the tasks that it has spawned.
+//! A service's main future, which the runtime polls alongside any spawned tasks.
 //!
-//! It is no task of tokio, which would have to be `Send`: the `main` of a program need not be.
+//! The future is not spawned as a tokio task, because tasks must be `Send` and a program's `main` future does not have to be.
 
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use super::host::Gone;
 
-/// How a program has ended by itself.
+/// The way in which a service function finished.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ProgramEnd {
     Returned,
@@ -26,7 +26,7 @@ pub(super) struct Program {
     alarm: Arc<Alarm>,
 }
 
-/// Notes that the program can go on, and wakes the runtime.
+/// A waker that marks the main future as ready to be polled and then wakes the runtime.
 #[derive(Default)]
 struct Alarm {
     is_awake: AtomicBool,
@@ -51,7 +51,7 @@ impl Program {
         Self { running, alarm: Arc::new(alarm) }
     }
 
-    /// Goes on as far as it can, if it was woken.
+    /// Polls the main future if it has been woken.
     pub(super) fn poll(&mut self, runtime: &Waker) -> Poll<ProgramEnd> {
         *self.alarm.runtime.lock().unwrap_or_else(PoisonError::into_inner) = Some(runtime.clone());
         if !self.alarm.is_awake.swap(false, Ordering::AcqRel) {
@@ -63,14 +63,14 @@ impl Program {
             Ok(Poll::Pending) => Poll::Pending,
             Ok(Poll::Ready(None)) => Poll::Ready(ProgramEnd::Returned),
             Ok(Poll::Ready(Some(error))) => Poll::Ready(ProgramEnd::Failed(error)),
-            // Its process has crashed while it waited.
+            // The service's process crashed during a blocking call.
             Err(panic) if panic.is::<Gone>() => Poll::Ready(ProgramEnd::Returned),
             Err(panic) => Poll::Ready(ProgramEnd::Panicked(text_of(&*panic))),
         }
     }
 }
 
-/// The message of a panic.
+/// Extracts the message from a panic payload.
 fn text_of(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("it has no message").to_owned()

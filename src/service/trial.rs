@@ -1,7 +1,8 @@
-//! Runs a scenario with services under one seed or many, and judges what became of the records.
+//! Runs a scenario with services for one or more seeds and checks what happened to the records.
 //!
-//! The verdicts are those of `tribunal test`: a record that was acknowledged is there, once, in order, and read; a transaction has ended;
-//! each record of one topic has become one of another. Besides them the checks of the scenario decide, as in every run.
+//! The checks are the same as in `tribunal test`. Every acknowledged record must be stored exactly once, be in order and be
+//! consumed, and every transaction must complete. A test can also require one output record for each input record. The scenario's
+//! own checks apply too, as in any other run.
 
 use std::ops::{ControlFlow, Range};
 use std::panic::Location;
@@ -14,7 +15,7 @@ use crate::check::account::applications::{Applications, Compared, Findings};
 use crate::check::{CustomCheck, Watched};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::config::nearest;
-use crate::event::{ClientFact, ConnectionNumber, Event, Fact};
+use crate::event::{ClientFact, ConnectionNumber, Event, Fact, counted};
 use crate::ids::{BrokerId, ProcessId, SendId};
 use crate::scenario::{Scenario, ServiceSpec};
 use crate::sim::host::RunOptions;
@@ -24,33 +25,33 @@ use crate::trial::batch::{Batch, Failure, FailureKind, check_failure, has_own_ca
 use crate::trial::explore::{Plan, explore};
 use crate::trial::{Outcome, failures, judge, miscounts, output_folder};
 
-/// How long services may go on after the last record of the scenario, unless [`ServiceTrial::settling`] says otherwise.
+/// The default time that services get to finish after the scenario ends. [`ServiceTrial::settling`] overrides this value.
 const SETTLING: Duration = Duration::from_secs(10);
-/// The failing runs of a batch whose traces are written.
+/// The maximum number of failing runs in a batch for which traces are written.
 const TRACES_MAX: usize = 3;
-/// The name of failures of a program itself.
+/// The check name that is reported when a service itself fails.
 const SERVICE: &str = "service";
 
-/// Services, and what is asked of them.
+/// A test that consists of one or more services and the results that they must produce.
 #[derive(Clone, Debug)]
 pub struct ServiceTrial {
     services: Vec<Service>,
-    /// Pairs of topics: each record of the first becomes one of the second.
+    /// Pairs of input and output topics. Each input record must produce one output record.
     each: Vec<(String, String)>,
-    /// How many records topics have to have.
+    /// The expected number of records in each listed topic.
     counts: Vec<(String, u64)>,
     allowed: Vec<String>,
     settling: Duration,
 }
 
-/// The result of one run.
+/// The result of running services with one seed.
 #[derive(Debug)]
 pub struct ServiceOutcome {
-    /// The run, as without services.
+    /// The events, counters and check results, as for a run without services.
     pub outcome: Outcome,
-    /// What became of the records.
+    /// A summary of what happened to the records.
     pub findings: Findings,
-    /// What the verdict is made of; empty if everything held.
+    /// The failures that were found. The list is empty if the run passed.
     pub failures: Vec<Failure>,
     /// The kind of each entry in `failures`, in the same order.
     pub failure_kinds: Vec<FailureKind>,
@@ -61,7 +62,7 @@ impl ServiceTrial {
         Self { services: vec![service], each: Vec::new(), counts: Vec::new(), allowed: Vec::new(), settling: SETTLING }
     }
 
-    /// Another service of the same run.
+    /// Adds another service to the test.
     #[must_use]
     pub fn and<F, R>(mut self, name: &str, program: F) -> Self
     where
@@ -72,28 +73,33 @@ impl ServiceTrial {
         self
     }
 
-    /// Each record of one topic has to become exactly one of another, with the same key, or the same value if it has none.
+    /// Requires exactly one record in the topic `to` for each record in the topic `from`. Records are matched by key, or by value
+    /// if they have no key.
     #[must_use]
     pub fn each(mut self, from: &str, to: &str) -> Self {
         self.each.push((from.to_owned(), to.to_owned()));
         self
     }
 
-    /// A topic has to have so many records at the end, since nobody else knows of those that were never sent.
+    /// Requires `topic` to contain exactly `records` records at the end of the run. No other check can detect records that a
+    /// service never sent.
     #[must_use]
     pub fn count(mut self, topic: &str, records: u64) -> Self {
         self.counts.push((topic.to_owned(), records));
         self
     }
 
-    /// Allows a result that would otherwise fail the test, as `tribunal test --allow` does: `lost`, `duplicates`, `reordered`,
-    /// `scattered`, `unread`, `open`, or `reprocessed` for an input record of [`ServiceTrial::each`] that has several output records.
+    /// Allows a result that would otherwise fail the test, like `tribunal test --allow`.
+    ///
+    /// The valid results are `lost`, `duplicates`, `reordered`, `scattered`, `unread`, `open` and `reprocessed`. Allowing
+    /// `reprocessed` lets an input record of [`ServiceTrial::each`] have several output records.
     ///
     /// # Panics
-    /// Panics if `result` is not one of these words.
+    ///
+    /// Panics if `result` is not a valid result name.
     #[must_use]
     pub fn allow(mut self, result: &str) -> Self {
-        // The documented name of each result, and its name in `Failure::check`, which is accepted too.
+        // Each pair holds a result's documented name and its name in `Failure::check`. Both names are accepted.
         const RESULTS: [(&str, &str); 7] = [
             ("lost", "lost"),
             ("duplicates", "doubled"),
@@ -110,39 +116,41 @@ impl ServiceTrial {
         self
     }
 
-    /// How long the run goes on after the end of the scenario, without new records of its producers, so that services can finish.
-    /// Default: 10 s.
+    /// Sets how long the run continues after the scenario ends, so that services can finish their work. The scenario's producers
+    /// send no new records during this time. The default is 10 seconds.
     #[must_use]
     pub fn settling(mut self, time: Duration) -> Self {
         self.settling = time;
         self
     }
 
-    /// Runs one seed and keeps its events.
+    /// Runs the services with one seed and records the events.
     #[must_use]
     pub fn run(&self, scenario: &Scenario, seed: u64) -> ServiceOutcome {
         self.run_one(&self.prepared(scenario), seed, true, None)
     }
 
-    /// Runs every seed of a range on all cores. A failure names its seed, and the file of its trace, which `tribunal watch` opens.
+    /// Runs the services with every seed in `seeds`, using all cores. For the first three failing seeds, the failure details
+    /// include a `tribunal watch` command that opens the run's trace.
     #[must_use]
     pub fn run_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
         self.with_traces(scenario, self.judge_seeds(scenario, seeds))
     }
 
-    /// The same with a check of your own, see [`Trial::with_check`](crate::Trial::with_check).
+    /// Like [`ServiceTrial::run_seeds`], but also runs a custom check. See [`Trial::with_check`](crate::Trial::with_check) for an
+    /// example.
     #[must_use]
     pub fn run_seeds_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) -> Batch {
         self.with_traces(scenario, self.judge_seeds_with(scenario, seeds, check))
     }
 
-    /// The same as [`ServiceTrial::run_seeds`] without the files of traces.
+    /// Like [`ServiceTrial::run_seeds`], but writes no trace files.
     pub(crate) fn judge_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Batch {
         let scenario = self.prepared(scenario);
         gather(seeds, None, &|seed| self.run_one(&scenario, seed, false, None))
     }
 
-    /// The same as [`ServiceTrial::run_seeds_with`] without the files of traces.
+    /// Like [`ServiceTrial::run_seeds_with`], but writes no trace files.
     pub(crate) fn judge_seeds_with<C: CustomCheck>(
         &self,
         scenario: &Scenario,
@@ -153,8 +161,8 @@ impl ServiceTrial {
         gather(seeds, Some(check().name()), &|seed| self.run_one(&scenario, seed, false, Some(&mut check())))
     }
 
-    /// Runs every seed twice and compares the runs. A failure names the first event that differs: there a service has asked the machine
-    /// for something that the world does not decide.
+    /// Tests the services for determinism by running every seed twice. Each failure identifies the first event that differs between
+    /// the two runs, which is where a service used an input that the simulator does not control.
     #[must_use]
     pub fn verify(&self, scenario: &Scenario, seeds: Range<u64>) -> Vec<Failure> {
         let scenario = self.prepared(scenario);
@@ -173,14 +181,14 @@ impl ServiceTrial {
             format!("step {} ({}): {} {text}", event.step.0, event.at, names.process(event.process))
         });
         let detail = format!(
-            "two runs of this seed differ from {} on: a service depends on something that the world does not decide{}",
+            "two runs with this seed diverge at {}. A service depends on an input that the simulator does not control{}",
             place.unwrap_or_default(),
             missing_flags().map(|flags| format!(". {flags}")).unwrap_or_default()
         );
         Some(Failure { seed, check: "repeatable", detail })
     }
 
-    /// The scenario with the services that it does not name, and with time for them to finish.
+    /// Returns a copy of the scenario that includes every service and is extended by the settling time.
     fn prepared(&self, scenario: &Scenario) -> Scenario {
         static ONCE: Once = Once::new();
         ONCE.call_once(|| missing_flags().into_iter().for_each(|flags| eprintln!("tribunal: {flags}")));
@@ -196,11 +204,11 @@ impl ServiceTrial {
             }
             assert!(
                 !scenario.processes().iter().any(|(_, name)| *name == service.name),
-                "the scenario has another process named `{}`",
+                "the scenario already has a process named `{}`; give the service a different name",
                 service.name
             );
             let clients = scenario.processes().into_iter().filter(|(process, _)| matches!(process, ProcessId::Client(_)));
-            let number = u16::try_from(clients.count() + 1).expect("a scenario has less than 65,535 clients");
+            let number = u16::try_from(clients.count() + 1).expect("a scenario has fewer than 65,535 clients");
             let setup = ServiceSetup {
                 process: ProcessId::Client(number),
                 name: service.name.clone(),
@@ -229,7 +237,10 @@ impl ServiceTrial {
         let mut failed = self.complaints(&findings, &applications, seed);
         failed.extend(ran.ended.iter().filter_map(|ended| failure(ended, seed)));
         if let Some(name) = &ran.stuck {
-            let detail = format!("`{name}` has run for 10 s without waiting for anything: nothing else can happen meanwhile");
+            let detail = format!(
+                "`{name}` ran for 10 s without yielding, which blocks the whole simulation; look for a busy loop or a \
+             blocking call"
+            );
             failed = vec![(Failure { seed, check: SERVICE, detail }, FailureKind::ServiceStuck)];
         }
         let (counts, idle_times, account) = {
@@ -257,7 +268,7 @@ impl ServiceTrial {
             idle_times,
             account,
             trace: keep_trace.then(|| recorder.into_trace()),
-            // Without the function of its service the scenario gives another run.
+            // The scenario alone cannot reproduce this run, because it does not contain the service functions.
             scenario: None,
             met,
             miscounts,
@@ -280,13 +291,13 @@ impl ServiceTrial {
         let names = applications.checks().names();
         let unknown = |topic: &String| {
             let is_known = names.topics().any(|(_, known)| known == topic);
-            let near = nearest(topic, names.topics().map(|(_, known)| known)).map(|near| format!(" (`{near}`?)"));
+            let near = nearest(topic, names.topics().map(|(_, known)| known)).map(|near| format!(" (did you mean `{near}`?)"));
             (!is_known).then(|| (FailureKind::UnknownTopic, format!("there is no topic `{topic}`{}", near.unwrap_or_default())))
         };
         for (topic, wanted) in &self.counts {
             let records = applications.count(names, topic);
             if records != *wanted {
-                let detail = format!("{topic} has {records} records, and not {wanted}");
+                let detail = format!("expected {} in `{topic}`, but found {records}", counted(*wanted, "record"));
                 fail("count", unknown(topic).unwrap_or((FailureKind::WrongCount(topic.clone()), detail)));
             }
         }
@@ -305,7 +316,7 @@ impl ServiceTrial {
         failed
     }
 
-    /// Runs the first failures once more, and writes their traces: the runs are equal.
+    /// Repeats the first failing runs to write their traces, and appends a `tribunal watch` command to each of their failures.
     fn with_traces(&self, scenario: &Scenario, mut batch: Batch) -> Batch {
         let mut written: Vec<(u64, String)> = Vec::new();
         let can_be_rerun: Vec<bool> =
@@ -327,7 +338,7 @@ impl ServiceTrial {
     }
 }
 
-/// Runs `one` for every seed, and adds the outcomes up. `own`: the name of the user's check, if `one` has one.
+/// Calls `one` for every seed and combines the outcomes. `own` is the name of the custom check, if `one` runs a custom check.
 fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> ServiceOutcome + Sync)) -> Batch {
     let mut batch = Batch::default();
     let (mut has_tested, mut has_own_cases) = (false, false);
@@ -345,7 +356,7 @@ fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> Se
     });
     batch.failures.sort_by_key(|failure| failure.seed);
     if batch.seeds > 0 && !has_tested {
-        batch.add_untested(first, SERVICE, "no record was written and no group has read");
+        batch.add_untested(first, SERVICE, "no record was written and no consumer group was active");
     }
     if let Some(own) = own.filter(|_| batch.seeds > 0 && !has_own_cases) {
         batch.add_unexercised_check(first, own);
@@ -364,7 +375,7 @@ fn first_difference(compared: &Compared, may_repeat: bool) -> Option<FailureKind
     differences.into_iter().find_map(|(is_found, kind)| is_found.then_some(kind))
 }
 
-/// Which producer an event is about. Several of one service have no order between them.
+/// Identifies the producer that an event belongs to. Records from different producers in one service have no defined order.
 fn sender(event: &Event) -> ConnectionNumber {
     let (ProcessId::Client(process), Fact::Client(ClientFact::SendInvoked { send: SendId(send), .. })) =
         (event.process, &event.fact)
@@ -374,29 +385,32 @@ fn sender(event: &Event) -> ConnectionNumber {
     ConnectionNumber(u32::from(process) << 8 | (send / SENDS_PER_CLIENT))
 }
 
-/// A program that has returned may have done all that it had to do.
+/// Returns the failure for a service that panicked or returned an error. Returning normally is not a failure, because the service
+/// may have finished its work.
 fn failure(ended: &Ended, seed: u64) -> Option<(Failure, FailureKind)> {
     let Ended { service, at, how } = ended;
     let (kind, detail) = match how {
         ProgramEnd::Returned => return None,
-        ProgramEnd::Failed(error) => (FailureKind::ServiceError, format!("`{service}` ended with an error at {at}: {error}")),
+        ProgramEnd::Failed(error) => (FailureKind::ServiceError, format!("`{service}` returned an error at {at}: {error}")),
         ProgramEnd::Panicked(message) => (FailureKind::ServicePanicked, format!("`{service}` panicked at {at}: {message}")),
     };
     Some((Failure { seed, check: SERVICE, detail }, kind))
 }
 
-/// What is not repeatable in this build, and what to do about it.
+/// Returns a warning if this build lacks a compiler flag that services need for determinism. The warning explains how to add the
+/// flag.
 fn missing_flags() -> Option<String> {
     let missing = [
-        (!cfg!(all(madsim, feature = "madsim")), "madsim", "the system's clock, random numbers and the order of a HashMap"),
-        (!cfg!(tokio_unstable), "tokio_unstable", "the first branch of `select!` and the results of `spawn_blocking`"),
+        (!cfg!(all(madsim, feature = "madsim")), "madsim", "the system clock, random numbers and `HashMap` iteration order"),
+        (!cfg!(tokio_unstable), "tokio_unstable", "the polling order of `select!` and the timing of `spawn_blocking`"),
     ];
     let missing: Vec<_> = missing.into_iter().filter(|(is_missing, ..)| *is_missing).collect();
     let flags: Vec<String> = missing.iter().map(|(_, flag, _)| format!("\"--cfg\", \"{flag}\"")).collect();
     let what: Vec<&str> = missing.iter().map(|(.., what)| *what).collect();
     (!missing.is_empty()).then(|| {
         format!(
-            "{} may differ between two runs of a seed. In .cargo/config.toml: [build] rustflags = [{}]",
+            "{} may differ between runs with the same seed. To fix this, add `rustflags = [{}]` under `[build]` in \
+             .cargo/config.toml",
             what.join(", and "),
             flags.join(", ")
         )

@@ -1,4 +1,4 @@
-//! The assertion: runs seeds, and reports a failure as a scenario with the command that shows it.
+//! Assertions that run a range of seeds and report a failure with the scenario and command that reproduce it.
 
 use std::fmt;
 use std::fs;
@@ -14,12 +14,13 @@ use crate::trial::batch::{Batch, Failure, FailureKind, run_seeds};
 use crate::trial::output_folder;
 use crate::trial::shrink::{Tested, shrink_by};
 
-/// The search for a small scenario ends when its runs have had so many events: some seconds, also in a build that is not optimised.
+/// The total number of events that shrinking may simulate. This budget takes a few seconds, even in an unoptimized build.
 const EVENTS_MAX: u64 = 300_000;
 
-/// A promise that was not kept, and the scenario that shows it.
+/// A failed test, together with the scenario that reproduces the failure.
 ///
-/// `{}` and `{:?}` print the same: the check with its sentence, the scenario if it was made small, and a command. Any test may return it.
+/// `Display` and `Debug` print the same report: the check, what went wrong, the scenario if it was shrunk, and a command that
+/// replays the run. Any test function can return this type as its error.
 pub struct TestFailure(Box<Details>);
 
 struct Details {
@@ -28,25 +29,27 @@ struct Details {
     failed: u64,
     seeds: u64,
     scenario: Scenario,
-    /// Whether the scenario was made small, so that a reader wants to see it.
+    /// Whether the scenario was shrunk, in which case the report includes its text.
     is_small: bool,
     command: Option<String>,
 }
 
 impl TestFailure {
-    /// The first failure. Its seed is one of those that were run.
+    /// Returns the first failure that was found in the tested seeds.
     #[must_use]
     pub fn failure(&self) -> &Failure {
         &self.0.failure
     }
 
-    /// A scenario that fails in the same way with the seed in it. [`assert_passed`] has made it small.
+    /// Returns a scenario that reproduces the failure and includes the seed. [`assert_passed`] shrinks this scenario before
+    /// reporting it.
     #[must_use]
     pub fn scenario(&self) -> &Scenario {
         &self.0.scenario
     }
 
-    /// A command that shows the run step by step. `None`: nothing was tested, or the file could not be written.
+    /// Returns a command that replays the run step by step. Returns `None` if nothing was tested, if a service got stuck, or if the
+    /// file could not be written.
     #[must_use]
     pub fn command(&self) -> Option<&str> {
         self.0.command.as_deref()
@@ -60,13 +63,13 @@ impl fmt::Display for TestFailure {
         if *kind == Some(FailureKind::NothingTested) {
             return Ok(());
         }
-        let count = format!("{failed} of {seeds} seeds fail, the first is {}", failure.seed);
+        let count = format!("{failed} of {seeds} seeds failed, starting with seed {}", failure.seed);
         let command = command.as_ref().map(|command| format!("\n  {command}")).unwrap_or_default();
         if *is_small {
             let text = scenario.text.trim_end();
-            write!(f, "\n{count}. This small scenario fails in the same way:\n\n{text}\n\nTo see the run:{command}")?;
+            write!(f, "\n{count}. This shrunk scenario reproduces the failure:\n\n{text}\n\nTo replay the run:{command}")?;
         } else {
-            // Proptest puts a full stop behind it, which must not be taken for a part of the command.
+            // The command must not come last, because proptest appends a period to the message.
             write!(f, "{command}\n{count}")?;
         }
         Ok(())
@@ -81,27 +84,27 @@ impl fmt::Debug for TestFailure {
 
 impl std::error::Error for TestFailure {}
 
-/// Runs the seeds of a scenario.
+/// A function that runs a scenario with a range of seeds.
 pub(super) type Judge<'a> = dyn Fn(&Scenario, Range<u64>) -> Batch + Sync + 'a;
 
-/// Runs a scenario with its seed, and returns the events.
+/// A function that runs a scenario with the scenario's own seed and returns the trace.
 type Record<'a> = dyn Fn(&Scenario) -> Option<Trace> + 'a;
 
-/// What an assertion is about: Kafka's promises, a check or a service.
+/// The subject of an assertion: Kafka's guarantees, a custom check or a service.
 pub(super) struct Subject<'a> {
     pub judge: &'a Judge<'a>,
-    /// The events of a run that no file repeats, since a program of the user's takes part in it.
+    /// Records a trace of a run that includes a service. A scenario file alone cannot reproduce such a run.
     pub trace: Option<&'a Record<'a>>,
 }
 
 impl Subject<'_> {
-    /// `shrinks`: whether the scenario of a failure is made small.
+    /// Runs the seeds and returns the first failure. If `shrinks` is true, the failing scenario is shrunk first.
     #[track_caller]
     pub fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool) -> Result<(), TestFailure> {
         let first = seeds.start;
         let mut batch = (self.judge)(scenario, seeds);
         if batch.seeds == 0 {
-            batch.add_untested(first, "seeds", "there are none");
+            batch.add_untested(first, "seeds", "the seed range is empty");
         }
         let (seeds, failed) = (batch.seeds, batch.failed);
         let Some((failure, kind)) = batch.failures_with_kinds().next() else { return Ok(()) };
@@ -117,7 +120,7 @@ impl Subject<'_> {
         if kind.is_none_or(FailureKind::can_be_rerun) {
             let small = shrinks.then(|| self.small(scenario, failure, kind)).flatten();
             details.is_small = small.is_some();
-            // The text alone must repeat the run. A scenario with parts that no text has stays as it is.
+            // The scenario's text alone must reproduce the run. A scenario that cannot be expressed as text is left unchanged.
             let with_seed = || scenario.with_settings_in_text()?.with_seed(details.failure.seed);
             details.scenario = small.or_else(|| with_seed().ok()).unwrap_or(details.scenario);
             details.command = self.write(&details.scenario, &file_name(&details.failure, Location::caller()));
@@ -125,7 +128,8 @@ impl Subject<'_> {
         Err(TestFailure(Box::new(details)))
     }
 
-    /// A small scenario with the same kind of failure. `None`: the run does not repeat, which `ServiceTrial::verify` explains.
+    /// Shrinks the scenario while preserving the check and the kind of failure. Returns `None` if the run is not reproducible,
+    /// which `ServiceTrial::verify` can diagnose.
     fn small(&self, scenario: &Scenario, failure: &Failure, kind: Option<&FailureKind>) -> Option<Scenario> {
         let (judge, is_service) = (self.judge, self.trace.is_some());
         let run = |scenario: &Scenario| {
@@ -138,12 +142,12 @@ impl Subject<'_> {
         let without_faults = |scenario: &Scenario| Scenario { faults: Vec::new(), chaos: None, ..scenario.clone() };
         let needs_faults = run(&Scenario { seed: failure.seed, ..without_faults(scenario) }).0.is_none();
         let test = |scenario: &Scenario| {
-            // A service that never starts again leaves its work undone, which would hide the mistake that was found.
+            // A service that never restarts leaves its work unfinished, which would mask the original bug.
             if is_service && endless(scenario) > endless_max {
                 return Tested::default();
             }
             let (found, mut events) = run(scenario);
-            // So would a cluster that is too small for the service: with one broker no group can begin.
+            // A cluster that is too small would also mask the bug. For example, no consumer group can start with only one broker.
             let is_other = found.is_some() && needs_faults && {
                 let (still_found, more) = run(&without_faults(scenario));
                 events += more;
@@ -155,7 +159,8 @@ impl Subject<'_> {
         shrink_by(scenario, failure.seed, EVENTS_MAX, &test).ok().map(|small| small.scenario)
     }
 
-    /// Writes the scenario, and the events if no scenario repeats them. Returns the command that shows them.
+    /// Writes the scenario to a file, along with a trace if the scenario alone cannot reproduce the run. Returns the command that
+    /// replays the run.
     fn write(&self, scenario: &Scenario, name: &str) -> Option<String> {
         let folder = output_folder();
         fs::create_dir_all(&folder).ok()?;
@@ -168,11 +173,12 @@ impl Subject<'_> {
     }
 }
 
-/// A test has its own file, which a later run of the same test replaces: `billing-27-each`.
+/// Returns a file name such as `billing-27-each`, built from the test's source file, line and failed check. Running the same test
+/// again overwrites the file.
 fn file_name(failure: &Failure, caller: &Location<'_>) -> String {
     let source = Path::new(caller.file()).file_stem().unwrap_or_default().to_string_lossy();
     let name = format!("{source}-{}-{}", caller.line(), failure.check);
-    // The name of a check may be any text.
+    // The name of a custom check can contain any character.
     name.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '-' }).take(100).collect()
 }
 
@@ -182,7 +188,8 @@ fn watch(file: &Path) -> String {
     if is_plain { format!("tribunal watch {file}") } else { format!("tribunal watch '{}'", file.replace('\'', "'\\''")) }
 }
 
-/// Judges runs by Kafka's promises. A run in which no record was acknowledged or read has tested none of them.
+/// Checks Kafka's guarantees for a range of seeds. The batch also fails if no record was acknowledged or read, because then no
+/// guarantee was tested.
 fn judge_promises(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     let first = seeds.start;
     let mut batch = run_seeds(scenario, seeds);
@@ -194,24 +201,26 @@ fn judge_promises(scenario: &Scenario, seeds: Range<u64>) -> Batch {
 
 const PROMISES: Subject<'static> = Subject { judge: &judge_promises, trace: None };
 
-/// Runs a scenario with every seed of a range, and fails if a promise of Kafka is broken, an expectation of the scenario is not met, or
-/// nothing was tested.
+/// Runs a scenario with every seed in `seeds` and checks Kafka's guarantees.
 ///
-/// The error goes through `?` in `proptest!`, which then makes the drawn scenario small. See [the module](super) for an example.
+/// Inside `proptest!`, propagate the error with `?` so that proptest shrinks the generated scenario. See the
+/// [module documentation](super) for an example.
 ///
 /// # Errors
 ///
-/// The first failure, with the command that shows its run.
+/// Returns the first failure if a guarantee is violated, the scenario's expectation is not met, or nothing was tested. The error
+/// includes a command that replays the failing run.
 #[track_caller]
 pub fn check_seeds(scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
     PROMISES.test(scenario, seeds, false)
 }
 
-/// The same with a check of your own beside the promises. It must have a case in at least one run.
+/// Like [`check_seeds`], but also runs a custom check.
 ///
 /// # Errors
 ///
-/// The first failure, with the command that shows its run.
+/// Returns an error in the same cases as [`check_seeds`]. Also returns an error if the custom check is violated or if no run
+/// exercises it.
 #[track_caller]
 pub fn check_seeds_with<C: CustomCheck>(
     scenario: &Scenario,
@@ -222,15 +231,16 @@ pub fn check_seeds_with<C: CustomCheck>(
     Subject { judge: &judge, trace: None }.test(scenario, seeds, false)
 }
 
-/// Runs a scenario with every seed of a range on all cores, as [`check_seeds`] does. A failure is made small first: the message has the smallest
-/// scenario that was found to fail in the same way, and the command that shows it.
+/// Runs a scenario with every seed in `seeds` on all cores, and panics with a shrunk scenario if a run fails.
 ///
-/// Not for a scenario that proptest draws: it would be made small again for each draw. [`check_seeds`] is.
+/// The panic message contains the smallest scenario found that fails in the same way, and a command that replays it.
+///
+/// For scenarios generated by proptest, use [`check_seeds`] instead. This function would shrink every failing case a second time.
 ///
 /// ```should_panic
 /// use tribunal::{Duration, Scenario, testing};
 ///
-/// // One acknowledgement is no copy: the leader loses its power, and with it what it had not written to its disk.
+/// // With acks=1, a power failure on the leader loses acknowledged records that were not yet replicated or synced.
 /// let scenario = Scenario::builder("orders")
 ///     .topic("orders", |topic| topic.replication_factor(3))
 ///     .producer("p1", "orders", |producer| producer.config("acks", 1).records_per_second(100))
@@ -243,23 +253,25 @@ pub fn check_seeds_with<C: CustomCheck>(
 /// ```
 ///
 /// # Panics
-/// If [`check_seeds`] returns an error.
+///
+/// Panics if [`check_seeds`] would return an error.
 #[track_caller]
 pub fn assert_passed(scenario: &Scenario, seeds: Range<u64>) {
     pass(PROMISES.test(scenario, seeds, true));
 }
 
-/// The same with a check of your own, see [`check_seeds_with`].
+/// Like [`assert_passed`], but also runs a custom check.
 ///
 /// # Panics
-/// If [`check_seeds_with`] returns an error.
+///
+/// Panics if [`check_seeds_with`] would return an error.
 #[track_caller]
 pub fn assert_passed_with<C: CustomCheck>(scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
     let judge = |scenario: &Scenario, seeds: Range<u64>| Trial::of(scenario).with_check(&check).run_seeds(seeds);
     pass(Subject { judge: &judge, trace: None }.test(scenario, seeds, true));
 }
 
-/// Panics with the whole message: `expect` would put it behind other words.
+/// Panics with the failure report as the entire message. Using `expect` would add a prefix.
 #[track_caller]
 pub(super) fn pass(result: Result<(), TestFailure>) {
     if let Err(failure) = result {

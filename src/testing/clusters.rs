@@ -1,4 +1,4 @@
-//! Draws clusters, and whole scenarios.
+//! Strategies that generate clusters and complete scenarios.
 
 use proptest::prelude::*;
 
@@ -8,10 +8,11 @@ use super::loads;
 use crate::scenario::Scenario;
 use crate::time::Duration;
 
-/// Long enough for a fault, the recovery from it, and a second one.
+/// The duration of a generated scenario, which is long enough for a fault, the recovery and a second fault.
 const DURATION: Duration = Duration::from_secs(8);
-/// The newest release, which needs no key, is the simplest. Those before 4.0 are not among them, since they break promises by themselves:
-/// a write that comes late can end in the next transaction (KIP-890).
+/// The Kafka releases to generate, simplest first. The empty string selects the newest release, which needs no scenario key.
+/// Releases before 4.0 are excluded because they violate guarantees on their own: a delayed write can end up in the next
+/// transaction (KIP-890).
 const RELEASES: [&str; 3] = ["", "4.1", "4.0"];
 
 #[derive(Clone, Debug)]
@@ -19,7 +20,7 @@ struct ClusterDraw {
     brokers: u16,
     has_quorum: bool,
     release: usize,
-    /// Partitions, replicas, and whether `acks=all` needs two of them.
+    /// For each topic: the partition count, the replication factor, and whether `min.insync.replicas` is 2.
     topics: Vec<(u32, u16, bool)>,
 }
 
@@ -31,12 +32,12 @@ fn draws() -> impl Strategy<Value = ClusterDraw> + use<> {
 
 impl ClusterDraw {
     fn build(&self) -> Scenario {
-        let mut scenario = Scenario::builder("drawn").duration(DURATION).brokers(self.brokers);
+        let mut scenario = Scenario::builder("generated").duration(DURATION).brokers(self.brokers);
         if self.has_quorum {
             scenario = scenario.controllers(3);
         }
         if self.brokers < 3 {
-            // By default these topics have three replicas. With fewer brokers no group and no transaction would ever begin.
+            // The internal topics have three replicas by default. With fewer brokers, no consumer group or transaction could start.
             for key in
                 ["offsets.topic.replication.factor", "transaction.state.log.replication.factor", "transaction.state.log.min.isr"]
             {
@@ -50,16 +51,18 @@ impl ClusterDraw {
             let replicas = (*replicas).min(self.brokers);
             scenario = scenario.topic(name, |topic| {
                 let topic = topic.partitions(*partitions).replication_factor(replicas);
-                // With two replicas a single crash would refuse all writes.
+                // With only two replicas, a single crash would cause all writes to be rejected.
                 if *needs_two && replicas > 2 { topic.config("min.insync.replicas", 2) } else { topic }
             });
         }
-        scenario.build().unwrap_or_else(|mistake| panic!("a drawn cluster is wrong: {mistake}"))
+        scenario.build().unwrap_or_else(|mistake| panic!("the generated cluster is invalid: {mistake}"))
     }
 }
 
-/// Clusters of one to five brokers with one or two topics, which nobody uses yet: [`loads_for`](super::loads_for) adds clients. What
-/// varies besides is the metadata quorum, partitions, replicas, `min.insync.replicas` and the release of Kafka.
+/// Generates clusters with one to five brokers, one or two topics and no clients. Use [`loads_for`](super::loads_for) to add
+/// clients.
+///
+/// The metadata quorum, partition counts, replication factors, `min.insync.replicas` and Kafka release also vary.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -73,7 +76,8 @@ pub fn clusters() -> impl Strategy<Value = DrawnScenario> + use<> {
     draws().prop_map(|cluster| DrawnScenario::new(cluster.build()))
 }
 
-/// Whole scenarios: a cluster, its load and its faults. For a test of what holds everywhere, such as a check of your own.
+/// Generates complete scenarios, each with a cluster, a workload and faults. Use this strategy to test properties that should hold
+/// in any scenario, such as a custom check.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -84,7 +88,7 @@ pub fn clusters() -> impl Strategy<Value = DrawnScenario> + use<> {
 /// });
 /// ```
 pub fn scenarios() -> impl Strategy<Value = DrawnScenario> + use<> {
-    // The three parts are drawn on their own and put together at the end, so that proptest makes each small and keeps the others.
+    // The three parts are generated independently, so that proptest can shrink one part without changing the others.
     (draws(), loads::draws(), faults::draws()).prop_map(|(cluster, load, faults)| {
         let loaded = loads::with_load(&cluster.build(), &load);
         faults::with_faults(&loaded, &KINDS, &faults)

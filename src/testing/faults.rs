@@ -1,14 +1,15 @@
-//! Draws faults for a scenario.
+//! Strategies that generate faults for a scenario.
 //!
-//! Kafka promises nothing if enough disks fail at once, so a test under any faults would fail without a mistake. Hence:
+//! Kafka guarantees nothing if enough disks fail at the same time, so unrestricted faults would make even correct code fail. The
+//! generated faults therefore follow these rules:
 //!
-//! * Faults of servers and of links between them come one after another, each after the cluster has recovered from the one before.
-//! * A power failure only strikes where `min.insync.replicas` asks for a second copy, and lasts until the controller has fenced the broker.
-//!   A replica that lost its unsynced data and still counts as in sync may become the leader, in Apache Kafka as here.
-//! * Clients crash, stop and lose their connections at any time, also during another fault.
+//! * Server and link faults never overlap. Each fault starts after the cluster has recovered from the previous fault.
+//! * Power failures occur only if `min.insync.replicas` is at least 2, and they last until the controller has fenced the broker.
+//!   Otherwise, a replica that lost its unsynced data could stay in the ISR and become the leader, both here and in Apache Kafka.
+//! * Clients can crash, stop or lose their connections at any time, even during another fault.
 //!
-//! Each draw is a list of small numbers. Proptest lowers them: fewer faults, simpler kinds, earlier and shorter ones, and the leader of the
-//! first partition as target.
+//! Each generated case is a list of small numbers. Proptest shrinks those numbers, which leads to fewer, simpler, earlier and
+//! shorter faults that target the leader of the first partition.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -21,7 +22,7 @@ use crate::protocol::NewTopic;
 use crate::scenario::{ChaosKind, Scenario, When, time_text};
 use crate::time::{Duration, Instant};
 
-/// The kinds that [`faults_for`] draws, the simplest first.
+/// The fault kinds that [`faults_for`] generates, simplest first.
 pub(super) const KINDS: [ChaosKind; 14] = [
     ChaosKind::ClientCrash,
     ChaosKind::Crash,
@@ -38,18 +39,22 @@ pub(super) const KINDS: [ChaosKind; 14] = [
     ChaosKind::ClientClose,
     ChaosKind::ClockJump,
 ];
-/// More faults than these seldom find more, and each makes the run harder to read.
+/// The maximum number of generated faults. Additional faults rarely find more bugs, and they make a run harder to read.
 const FAULTS: usize = 4;
-/// The grid of all times: a scenario is easier to read with `1.25s` than with `1.251738s`, and the seed varies the rest.
+/// The granularity of generated times. A time such as `1.25s` is easier to read than `1.251738s`, and the seed still varies the
+/// exact timing.
 const TICK: Duration = Duration(50_000);
-/// More leaders than these are like the first.
+/// The maximum number of partition leaders to target. Targeting more leaders would add no new behavior.
 const LEADERS: u32 = 3;
 
-/// A scenario with zero to four faults that proptest draws. They are aimed at what the scenario has: leaders of its partitions, brokers,
-/// the controller and clients. All end within the run. If it has services
-/// ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), they are the clients that are struck.
+/// Generates copies of `scenario` with zero to four additional faults.
 ///
-/// The scenario keeps its own faults. What it promises holds under the drawn ones, see [`check_seeds`](super::kept).
+/// The faults target the scenario's partition leaders, brokers, controller and clients, and every fault ends before the run does.
+/// If the scenario has services ([`ScenarioBuilder::service`](crate::ScenarioBuilder::service)), client faults target only the
+/// services.
+///
+/// The scenario keeps its existing faults. The generated faults stay within what Kafka tolerates, so the scenario's guarantees
+/// should still pass [`check_seeds`](super::check_seeds).
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -57,7 +62,7 @@ const LEADERS: u32 = 3;
 ///
 /// let shop = Scenario::builder("shop")
 ///     .topic("orders", |topic| topic.replication_factor(3))
-///     .producer("till", "orders", |producer| producer.records_per_second(20))
+///     .producer("checkout", "orders", |producer| producer.records_per_second(20))
 ///     .build()?;
 /// proptest!(testing::config(20), |(scenario in testing::faults_for(&shop))| {
 ///     prop_assert!(scenario.faults.len() <= 4);
@@ -68,7 +73,7 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> +
     faults_of(scenario, &KINDS)
 }
 
-/// The same with faults of some kinds only. A kind for which the scenario has no target is left out.
+/// Like [`faults_for`], but generates only the given kinds of faults. A kind is skipped if the scenario has no target for it.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -77,34 +82,37 @@ pub fn faults_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> +
 ///
 /// let shop = Scenario::builder("shop")
 ///     .topic("orders", |topic| topic)
-///     .consumer("packer", |consumer| consumer.group("packers").subscribe(["orders"]))
+///     .consumer("shipping", |consumer| consumer.group("shippers").subscribe(["orders"]))
 ///     .build()?;
 /// let crashes = testing::faults_of(&shop, &[ChaosKind::ClientCrash]);
 /// proptest!(testing::config(20), |(scenario in crashes)| {
-///     prop_assert!(scenario.faults.iter().all(|fault| fault.text.contains("crash packer")));
+///     prop_assert!(scenario.faults.iter().all(|fault| fault.text.contains("crash shipping")));
 /// });
 /// # Ok::<(), tribunal::ScenarioError>(())
 /// ```
 ///
 /// # Panics
-/// If a kind cannot be drawn. Random faults of all kinds come from `[chaos]` in a scenario.
+///
+/// Panics if this strategy does not support one of the kinds. To inject random faults of any kind, add a `[chaos]` table to the
+/// scenario.
 pub fn faults_of(scenario: &Scenario, kinds: &[ChaosKind]) -> impl Strategy<Value = DrawnScenario> + use<> {
     for kind in kinds {
         let drawn = || KINDS.map(ChaosKind::word).join(", ");
-        assert!(KINDS.contains(kind), "`{}` cannot be drawn: the kinds are {}", kind.word(), drawn());
+        assert!(KINDS.contains(kind), "cannot generate faults of kind `{}`: expected one of {}", kind.word(), drawn());
     }
     let (scenario, kinds) = (scenario.clone(), kinds.to_vec());
     draws().prop_map(move |draws| with_faults(&scenario, &kinds, &draws))
 }
 
-/// A fault before its scenario is known. Each number is reduced to what the scenario has.
+/// A generated fault that is not yet tied to a scenario. Each number is later mapped to the kinds, targets and times that the
+/// scenario offers.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FaultDraw {
     kind: usize,
     target: usize,
-    /// Thousandths of the time in which faults may begin.
+    /// The start time, in thousandths of the period in which faults can start.
     at: u64,
-    /// Thousandths of the longest one.
+    /// The duration, in thousandths of the maximum duration.
     lasts: u64,
 }
 
@@ -114,7 +122,7 @@ pub(super) fn draws() -> impl Strategy<Value = Vec<FaultDraw>> + use<> {
     prop::collection::vec(draw, 0..=FAULTS)
 }
 
-/// The scenario with the faults of a draw. Those for which it has no target or no time are left out.
+/// Returns the scenario with the generated faults added. A fault is skipped if it has no target or does not fit into the run.
 pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[FaultDraw]) -> DrawnScenario {
     let targets = Targets::of(scenario);
     let kinds: Vec<_> = kinds.iter().filter(|kind| !targets.of_kind(**kind).is_empty()).copied().collect();
@@ -129,11 +137,12 @@ pub(super) fn with_faults(scenario: &Scenario, kinds: &[ChaosKind], draws: &[Fau
     }
     faults.sort();
     let tables: Vec<String> = faults.into_iter().map(|(_, table)| table).collect();
-    // Names and times are those of the scenario, so this can only be a mistake of this file.
-    DrawnScenario::with_tables(scenario, &tables.join("\n")).unwrap_or_else(|mistake| panic!("a drawn fault is wrong: {mistake}"))
+    // All names and times come from the scenario, so an error here is a bug in this module.
+    DrawnScenario::with_tables(scenario, &tables.join("\n"))
+        .unwrap_or_else(|mistake| panic!("a generated fault is invalid: {mistake}"))
 }
 
-/// The table of one fault.
+/// Returns the TOML table for one fault.
 fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> String {
     let lasts = Duration(time.end.0 - time.start.0);
     let link = format!("from = \"{target}\", to = \"{other}\"");
@@ -147,26 +156,26 @@ fn table(kind: ChaosKind, target: &str, other: &str, time: &Range<Duration>) -> 
         ChaosKind::Delay => (format!("delay = {{ {link}, by = \"100ms\" }}"), "heal-after"),
         ChaosKind::Jitter => (format!("delay = {{ {link}, by = \"1ms\", up-to = \"200ms\" }}"), "heal-after"),
         ChaosKind::Stalls => (format!("disk = {{ of = \"{target}\", fault = \"stalls\", stall = \"300ms\" }}"), "heal-after"),
-        // A jump has no end: how far it goes is what lasts longer.
+        // A clock jump has no duration, so the generated duration is used as the size of the jump.
         ChaosKind::ClockJump => (format!("clock-jump = {{ process = \"{target}\", by = \"{}\" }}", time_text(lasts)), ""),
         _ => (format!("cut = [\"{target}\", \"{other}\"]"), "heal-after"),
     };
     let mut table = format!("[[faults]]\nat = \"{}\"\n{action}\n", time_text(time.start));
     if !end.is_empty() {
-        writeln!(table, "{end} = \"{}\"", time_text(lasts)).expect("a String takes every text");
+        writeln!(table, "{end} = \"{}\"", time_text(lasts)).expect("writing to a String cannot fail");
     }
     table
 }
 
-/// Whom faults can strike, the simplest first. The second name is the other end of a link, or empty.
+/// The possible fault targets, simplest first. In each pair, the second name is the other end of a link and is otherwise empty.
 struct Targets {
     servers: Vec<[String; 2]>,
-    /// Brokers whose power may fail without a loss that no one promised to prevent.
+    /// The brokers that can lose power without losing acknowledged records.
     powered: Vec<[String; 2]>,
     brokers: Vec<[String; 2]>,
     links: Vec<[String; 2]>,
     clients: Vec<[String; 2]>,
-    /// Clients that can be closed in order.
+    /// The clients that can be shut down gracefully.
     closable: Vec<[String; 2]>,
 }
 
@@ -180,8 +189,9 @@ impl Targets {
         brokers.extend((1..=scenario.cluster.brokers).map(|number| format!("b{number}")));
         let servers = brokers.iter().cloned().chain(["controller".to_owned()]).collect();
 
-        // Beside services all other clients are there to give them work. A producer that crashes may leave its last batch on the way, which
-        // is stored behind those of its next start: nothing that a test of the service should have to allow.
+        // In a scenario with services, the other clients only supply the workload and are not targeted. A crashed producer's last
+        // batch can be stored after the batches of its next incarnation, and a service test should not have to allow that
+        // reordering.
         let consumers = scenario.consumers.iter().map(|consumer| consumer.setup.process);
         let producers = scenario.producers.iter().map(|producer| producer.setup.process);
         let services = scenario.services.iter().map(|service| service.setup.process);
@@ -223,24 +233,24 @@ impl Targets {
     }
 }
 
-/// The setting of the topic, or else of the cluster.
+/// Returns the topic's `min.insync.replicas`, or the cluster default if the topic does not set it.
 fn min_insync_replicas(scenario: &Scenario, topic: &NewTopic) -> i64 {
     let mut config = scenario.cluster.topic_defaults.clone();
     for (key, value) in &topic.config {
-        config.set(key, value).expect("the reader has checked the configuration");
+        config.set(key, value).expect("the configuration was validated when the scenario was parsed");
     }
     i64::from(config.min_insync_replicas)
 }
 
-/// When faults can strike.
+/// Tracks the times that are available for faults.
 struct Times {
-    /// After the topics are there.
+    /// The earliest start time, which leaves time for the topics to be created.
     from: Duration,
-    /// Before the end of the run: a fault has to end within it.
+    /// The latest end time. Every fault must end before the run does.
     until: Duration,
-    /// How long a broker that is silent counts as alive. After a fault the cluster needs about as long to recover.
+    /// The broker session timeout. The cluster needs about this long to recover after a fault.
     session: Duration,
-    /// Faults of servers and links, each with the recovery after it.
+    /// The periods already taken by server and link faults, including the recovery after each fault.
     busy: Vec<Range<Duration>>,
 }
 
@@ -259,14 +269,14 @@ impl Times {
         }
     }
 
-    /// Begin and end of a fault. `None`: the run is too short for it.
+    /// Reserves a period for a fault. Returns `None` if the run is too short for the fault.
     fn take(&mut self, draw: &FaultDraw, kind: ChaosKind) -> Option<Range<Duration>> {
         let span = self.until.0.checked_sub(self.from.0)?;
         let on_grid = |time: u64| Duration(time / TICK.0 * TICK.0);
         let mut start = on_grid(self.from.0 + span * draw.at / 1000);
         let mut lasts = on_grid(span / 3 * draw.lasts / 1000).max(Duration(2 * TICK.0));
         if kind == ChaosKind::Power {
-            // Half of it more, since the controller looks for silent brokers from time to time.
+            // Wait for 1.5 session timeouts, because the controller checks for expired sessions only periodically.
             lasts = lasts.max(on_grid(self.session.0 * 3 / 2));
         }
         let is_of_client = matches!(kind, ChaosKind::ClientCrash | ChaosKind::ClientPause | ChaosKind::ClientClose);

@@ -1,4 +1,4 @@
-//! Draws producers and groups of consumers for a cluster.
+//! Strategies that generate producers and consumer groups for a cluster.
 
 use std::fmt::Write as _;
 
@@ -7,14 +7,14 @@ use proptest::prelude::*;
 use super::drawn::DrawnScenario;
 use crate::scenario::Scenario;
 
-/// How a producer writes, the simplest first: its configuration, and whether it writes in transactions.
+/// The producer modes, simplest first. Each entry holds the producer's configuration and whether the producer uses transactions.
 const WRITES: [(&str, bool); 4] = [
     ("", false),
     ("acks = \"1\"", false),
     ("acks = \"0\"", false),
     ("\"transactional.id\" = \"ID\", \"transaction.timeout.ms\" = 3000", true),
 ];
-/// When a consumer commits. See `commit` in `book/src/scenario-format.md`.
+/// The consumer commit modes, which are described under `commit` in `book/src/scenario-format.md`.
 const COMMITS: [&str; 5] = ["after", "each", "auto", "after-async", "before"];
 const PROTOCOLS: [&str; 2] = ["classic", "consumer"];
 
@@ -55,7 +55,7 @@ pub(super) fn draws() -> impl Strategy<Value = LoadDraw> + use<> {
     all.prop_map(|(producers, groups)| LoadDraw { producers, groups })
 }
 
-/// The scenario with the clients of a draw. Ids that it has already are not taken again.
+/// Returns the scenario with the generated clients added. The new clients get IDs that the scenario does not already use.
 pub(super) fn with_load(scenario: &Scenario, load: &LoadDraw) -> DrawnScenario {
     let topic = |index: usize| scenario.topics.get(index % scenario.topics.len().max(1)).map(|topic| topic.name.as_str());
     let taken: Vec<String> = scenario.processes().into_iter().map(|(_, name)| name).collect();
@@ -63,7 +63,7 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadDraw) -> DrawnScenario {
         let is_taken = |id: &String| taken.iter().any(|name| name == id || name.starts_with(&format!("{id}-")));
         (1..).map(move |number| format!("{letter}{number}")).filter(move |id| !is_taken(id))
     };
-    // KIP-848.
+    // The consumer group protocol (KIP-848) requires Kafka 4.0 or later.
     let has_new_protocol = scenario.cluster.release.is_none_or(|release| release.major >= 4);
     let mut tables = String::new();
     for (producer, id) in load.producers.iter().zip(free('p')) {
@@ -94,14 +94,17 @@ pub(super) fn with_load(scenario: &Scenario, load: &LoadDraw) -> DrawnScenario {
         )
         .expect(FITS);
     }
-    // Names are those of the scenario, so this can only be a mistake of this file.
-    DrawnScenario::with_tables(scenario, &tables).unwrap_or_else(|mistake| panic!("a drawn load is wrong: {mistake}"))
+    // All names come from the scenario, so an error here is a bug in this module.
+    DrawnScenario::with_tables(scenario, &tables).unwrap_or_else(|mistake| panic!("the generated workload is invalid: {mistake}"))
 }
 
-const FITS: &str = "a String takes every text";
+const FITS: &str = "writing to a String cannot fail";
 
-/// A scenario with one or two more producers and up to two groups of consumers, on the topics that it has. What varies is `acks`, the rate,
-/// transactions, the number of members, when they commit, the protocol of the group and the isolation level.
+/// Generates copies of `scenario` with one or two additional producers and up to two additional consumer groups on the existing
+/// topics.
+///
+/// The producers vary in `acks`, send rate and use of transactions. The groups vary in size, commit mode, group protocol and
+/// isolation level.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -115,9 +118,10 @@ const FITS: &str = "a String takes every text";
 /// ```
 ///
 /// # Panics
-/// If the scenario has no topic.
+///
+/// Panics if the scenario has no topics.
 pub fn loads_for(scenario: &Scenario) -> impl Strategy<Value = DrawnScenario> + use<> {
-    assert!(!scenario.topics.is_empty(), "clients need a topic, and the scenario `{}` has none", scenario.name);
+    assert!(!scenario.topics.is_empty(), "cannot generate clients, because scenario `{}` has no topics", scenario.name);
     let scenario = scenario.clone();
     draws().prop_map(move |load| with_load(&scenario, &load))
 }

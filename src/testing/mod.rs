@@ -1,8 +1,10 @@
-//! Property tests: scenarios that [proptest](https://docs.rs/proptest) draws and makes small, and an assertion that prints the failure
-//! as a scenario with its command (feature `testing`).
+//! Property testing with [proptest](https://docs.rs/proptest) (feature `testing`).
 //!
-//! Most tests have a scenario of their own, and let proptest look for the faults that break it. [`faults_for`] draws them, aimed at the
-//! processes and roles that the scenario has. [`check_seeds`] runs a few seeds and returns an error that `?` passes on to proptest:
+//! This module provides strategies that generate and shrink scenarios, and assertions that report each failure with a command that
+//! replays it.
+//!
+//! Most tests define a scenario and let proptest search for faults that break it. [`faults_for`] generates faults that target the
+//! scenario's processes and roles. [`check_seeds`] runs a few seeds and returns an error, which `?` passes to proptest:
 //!
 //! ```
 //! use proptest::prelude::*;
@@ -10,8 +12,8 @@
 //!
 //! let shop = Scenario::builder("shop")
 //!     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
-//!     .producer("till", "orders", |producer| producer.records_per_second(20))
-//!     .consumer("packer", |consumer| consumer.group("packers").subscribe(["orders"]))
+//!     .producer("checkout", "orders", |producer| producer.records_per_second(20))
+//!     .consumer("shipping", |consumer| consumer.group("shippers").subscribe(["orders"]))
 //!     .build()?;
 //! proptest!(testing::config(10), |(scenario in testing::faults_for(&shop))| {
 //!     testing::check_seeds(&scenario, 0..2)?;
@@ -19,7 +21,8 @@
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
-//! A scenario that has its faults already needs no proptest. [`assert_passed`] runs many seeds, and makes a failing run small by itself:
+//! A scenario that already defines its faults does not need proptest. [`assert_passed`] runs many seeds and shrinks a failing run
+//! automatically:
 //!
 //! ```
 //! use tribunal::{Duration, Scenario, testing};
@@ -33,19 +36,23 @@
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
-//! | what is tested | returns an error | panics |
+//! # Choosing an assertion
+//!
+//! | to test | returns an error | panics |
 //! |---|---|---|
-//! | the promises of Kafka | [`check_seeds`] | [`assert_passed`] |
-//! | a check of your own as well | [`check_seeds_with`] | [`assert_passed_with`] |
+//! | Kafka's guarantees | [`check_seeds`] | [`assert_passed`] |
+//! | Kafka's guarantees and a custom check | [`check_seeds_with`] | [`assert_passed_with`] |
 //! | a service (feature `service`) | `ServiceTrial::check_seeds`, `ServiceTrial::check_seeds_with` | `ServiceTrial::assert_passed`, `ServiceTrial::assert_passed_with` |
 //!
-//! Runs in which nothing was tested are a failure of each of them.
+//! Every assertion also fails if the runs tested nothing, for example because no record was acknowledged or read.
 //!
-//! | to understand | read |
+//! # Source layout
+//!
+//! | module | purpose |
 //! |---|---|
-//! | which faults are drawn, when and for whom | `faults` |
-//! | the clusters and clients of [`scenarios`] | `clusters`, `loads` |
-//! | the assertion and its message | `assertion` |
+//! | `faults` | generates the kinds, times and targets of faults |
+//! | `clusters`, `loads` | generate the clusters and clients for [`scenarios`] |
+//! | `assertion` | implements the assertions and their failure reports |
 
 mod assertion;
 mod clusters;

@@ -1,11 +1,12 @@
-//! How proptest runs.
+//! Configures the proptest runner.
 
 use proptest::test_runner::{Config, RngSeed};
 
-/// The configuration for `proptest!`: so many cases, the same ones each time.
+/// Returns a `proptest!` configuration that runs the given number of cases and generates the same cases every time.
 ///
-/// A run of a cluster takes longer than most cases of proptest, whose default are 256. Other cases come with the environment variable
-/// `PROPTEST_RNG_SEED`. Failures are not kept in a file of proptest's, since the message has the scenario.
+/// Simulating a cluster takes longer than a typical proptest case, so proptest's default of 256 cases is usually too many. To
+/// generate different cases, set the `PROPTEST_RNG_SEED` environment variable. Failures are not saved to a proptest regression
+/// file, because the failure message contains the scenario.
 ///
 /// ```
 /// use proptest::prelude::*;
@@ -18,7 +19,7 @@ use proptest::test_runner::{Config, RngSeed};
 #[must_use]
 pub fn config(cases: u32) -> Config {
     let default = Config::default();
-    // A test that fails now and then is no help. Proptest draws a new seed for each run unless it has one.
+    // By default, proptest picks a new seed for each run, which would make tests flaky.
     let rng_seed = if default.rng_seed == RngSeed::Random { RngSeed::Fixed(0) } else { default.rng_seed };
     Config { cases, rng_seed, failure_persistence: None, ..default }
 }

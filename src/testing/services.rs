@@ -1,4 +1,4 @@
-//! The assertion for services.
+//! Assertions for tests that run services.
 
 use std::ops::Range;
 
@@ -8,23 +8,23 @@ use crate::scenario::Scenario;
 use crate::service::ServiceTrial;
 
 impl ServiceTrial {
-    /// Runs every seed of a range as [`ServiceTrial::run_seeds`] does. The error goes through `?` in `proptest!`, which then makes the drawn
-    /// scenario small.
+    /// Runs the services with every seed in `seeds`, like [`ServiceTrial::run_seeds`]. Inside `proptest!`, propagate the error with
+    /// `?` so that proptest shrinks the generated scenario.
     ///
     /// # Errors
     ///
-    /// The first failure, with the command that shows its run.
+    /// Returns the first failure, including a command that replays the failing run.
     #[track_caller]
     pub fn check_seeds(&self, scenario: &Scenario, seeds: Range<u64>) -> Result<(), TestFailure> {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
         self.test(scenario, seeds, false, &judge)
     }
 
-    /// The same with a check of your own, which must have a case in at least one run.
+    /// Like [`ServiceTrial::check_seeds`], but also runs a custom check. At least one run must exercise the custom check.
     ///
     /// # Errors
     ///
-    /// The first failure, with the command that shows its run.
+    /// Returns the first failure, including a command that replays the failing run.
     #[track_caller]
     pub fn check_seeds_with<C: CustomCheck>(
         &self,
@@ -36,21 +36,25 @@ impl ServiceTrial {
         self.test(scenario, seeds, false, &judge)
     }
 
-    /// Runs every seed of a range as [`ServiceTrial::run_seeds`] does. The scenario of a failure is made small by running the services in
-    /// smaller and smaller ones; the message has the smallest that fails in the same way, and the command that shows it.
+    /// Runs the services with every seed in `seeds`, and panics with a shrunk scenario if a run fails.
+    ///
+    /// Shrinking reruns the services in progressively smaller scenarios. The panic message contains the smallest scenario found
+    /// that fails in the same way, and a command that replays it.
     ///
     /// # Panics
-    /// If [`ServiceTrial::check_seeds`] returns an error.
+    ///
+    /// Panics if [`ServiceTrial::check_seeds`] would return an error.
     #[track_caller]
     pub fn assert_passed(&self, scenario: &Scenario, seeds: Range<u64>) {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds(scenario, seeds);
         pass(self.test(scenario, seeds, true, &judge));
     }
 
-    /// The same with a check of your own, see [`ServiceTrial::check_seeds_with`].
+    /// Like [`ServiceTrial::assert_passed`], but also runs a custom check.
     ///
     /// # Panics
-    /// If [`ServiceTrial::check_seeds_with`] returns an error.
+    ///
+    /// Panics if [`ServiceTrial::check_seeds_with`] would return an error.
     #[track_caller]
     pub fn assert_passed_with<C: CustomCheck>(&self, scenario: &Scenario, seeds: Range<u64>, check: impl Fn() -> C + Sync) {
         let judge = |scenario: &Scenario, seeds: Range<u64>| self.judge_seeds_with(scenario, seeds, &check);
@@ -59,7 +63,7 @@ impl ServiceTrial {
 
     #[track_caller]
     fn test(&self, scenario: &Scenario, seeds: Range<u64>, shrinks: bool, judge: &Judge<'_>) -> Result<(), TestFailure> {
-        // Without the service its scenario does something else, so the command shows the events.
+        // The scenario behaves differently without the service, so the replay command opens a recorded trace.
         let trace = |scenario: &Scenario| self.run(scenario, scenario.seed).outcome.trace;
         Subject { judge, trace: Some(&trace) }.test(scenario, seeds, shrinks)
     }

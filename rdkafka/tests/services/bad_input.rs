@@ -78,7 +78,7 @@ fn a_check_without_a_case_is_no_success() {
     let shop = service("shop", async |_| write("orders").await);
     let batch = shop.run_seeds_with(&calm(), 0..2, || Crashes(0));
     assert_eq!((batch.seeds, batch.failed), (2, 1));
-    assert_eq!(only(&batch.failures), "no run had a case for it, so nothing was tested");
+    assert_eq!(only(&batch.failures), "no run exercised this check, so nothing was tested");
     let crash = calm().with_fault("at = \"1s\", crash = \"b1\", restart-after = \"500ms\"").expect("it is right");
     assert_eq!(shop.run_seeds_with(&crash, 0..2, || Crashes(0)).failures, []);
 }
@@ -88,7 +88,7 @@ fn a_topic_that_is_not_there_is_told_to_the_service_and_in_a_claim() {
     let batch = service("shop", async |_| write("ordres").await).run_seeds(&calm(), 0..1);
     assert!(only(&batch.failures).contains("Message timed out"), "as with librdkafka: {:?}", batch.failures);
     let batch = service("shop", async |_| write("orders").await).each("orders", "ordres").run_seeds(&calm(), 0..1);
-    assert_eq!(only(&batch.failures), "there is no topic `ordres` (`orders`?)");
+    assert_eq!(only(&batch.failures), "there is no topic `ordres` (did you mean `orders`?)");
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn a_client_in_another_thread_is_refused() {
 fn a_service_that_never_waits_is_named() {
     // Sleep instead of spinning so that other tests can use the CPU. The simulator cannot tell the difference.
     let batch = service("shop", async |_| std::thread::sleep(Duration::from_secs(60))).run_seeds(&calm(), 0..1);
-    assert!(only(&batch.failures).starts_with("`shop` has run for 10 s without waiting for anything"), "{:?}", batch.failures);
+    assert!(only(&batch.failures).starts_with("`shop` ran for 10 s without yielding"), "{:?}", batch.failures);
 }
 
 #[test]

@@ -122,8 +122,8 @@ fn panic_of(test: impl Fn() + std::panic::UnwindSafe) -> String {
 fn an_assertion_prints_a_small_scenario_that_fails_and_its_command() {
     let message = panic_of(|| testing::assert_passed(&careless(), 0..5));
     assert!(message.starts_with("any-ack-durable: "), "{message}");
-    let (_, text) = message.split_once("fails in the same way:\n\n").expect("a scenario");
-    let (text, command) = text.split_once("\n\nTo see the run:\n  tribunal watch ").expect("a command");
+    let (_, text) = message.split_once("reproduces the failure:\n\n").expect("a scenario");
+    let (text, command) = text.split_once("\n\nTo replay the run:\n  tribunal watch ").expect("a command");
     let small = Scenario::read(text, "small.toml").expect("the scenario is complete");
     assert!(small.faults.len() <= 2 && small.producers.len() == 1 && small.consumers.is_empty(), "{text}");
     let outcome = tribunal::run(&small, small.seed);
@@ -156,7 +156,7 @@ impl CustomCheck for OnePartition {
 #[test]
 fn an_own_check_is_made_small_too() {
     let message = panic_of(|| testing::assert_passed_with(&orders(), 0..3, OnePartition::default));
-    assert!(message.starts_with("one partition/only: 1 was read\n3 of 3 seeds fail, the first is 0."), "{message}");
+    assert!(message.starts_with("one partition/only: 1 was read\n3 of 3 seeds failed, starting with seed 0."), "{message}");
     assert!(message.ends_with("-one-partition-only.toml"), "{message}");
     let not_kept = testing::check_seeds_with(&orders(), 4..6, OnePartition::default).expect_err("it fails");
     assert_eq!((not_kept.failure().seed, not_kept.scenario().seed), (4, 4));
@@ -168,10 +168,10 @@ fn runs_without_a_case_are_no_success() {
     let quiet = Scenario::builder("quiet").topic("orders", |topic| topic).build().expect("it is right");
     let said = |result: Result<(), testing::TestFailure>| result.expect_err("nothing was tested").to_string();
     assert_eq!(said(testing::check_seeds(&quiet, 0..2)), "records: no record was acknowledged or read, so nothing was tested");
-    assert_eq!(said(testing::check_seeds(&orders(), 0..0)), "seeds: there are none, so nothing was tested");
+    assert_eq!(said(testing::check_seeds(&orders(), 0..0)), "seeds: the seed range is empty, so nothing was tested");
     let own = said(testing::check_seeds_with(&quiet, 0..2, OnePartition::default));
-    assert_eq!(own, "one partition/only: no run had a case for it, so nothing was tested");
+    assert_eq!(own, "one partition/only: no run exercised this check, so nothing was tested");
     let idle = tribunal::service("idle", async |_| {});
     let service = said(idle.check_seeds(&quiet, 0..2));
-    assert_eq!(service, "service: no record was written and no group has read, so nothing was tested");
+    assert_eq!(service, "service: no record was written and no consumer group was active, so nothing was tested");
 }
