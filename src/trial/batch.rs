@@ -1,4 +1,4 @@
-//! Trials of one scenario under many seeds.
+//! Runs one scenario with many seeds and aggregates the results.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,20 +10,20 @@ use crate::marks::{MARKS, Mark};
 use crate::scenario::Scenario;
 use crate::time::Duration;
 
-#[allow(deprecated, reason = "the old names stay")]
+#[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::compat::batch::*;
 
-/// The name of failures that are unexpected counts.
+/// The check name that is reported when a counter does not meet the scenario's expectation.
 pub const COUNTS: &str = "counts";
 
-/// The check that finds every acknowledged record that is lost, promised or not.
+/// The check that detects every lost acknowledged record, even if no guarantee covers the record.
 const ANY_LOSS: &str = "any-ack-durable";
 
-/// A violation or a count that the scenario does not expect.
+/// A violation or a counter value that the scenario does not expect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub seed: u64,
-    /// The name of the check, or [`COUNTS`].
+    /// The name of the failed check, or [`COUNTS`] for an unexpected counter value.
     pub check: &'static str,
     pub detail: String,
 }
@@ -77,114 +77,114 @@ pub(crate) fn check_failure(seed: u64, check: &CheckResult) -> (Failure, Failure
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub seed: u64,
-    /// How many were lost at once when the first was.
+    /// The number of records that were lost in the first loss of the run.
     pub records: u64,
-    /// What became of the first.
+    /// A description of how the first record was lost.
     pub detail: String,
 }
 
-/// A run that stored records again, or in which consumers read records again.
+/// A run in which records were stored or consumed more than once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Repeats {
     pub seed: u64,
-    /// Records stored more often than their applications had sent them.
+    /// The number of duplicate records stored, beyond those that applications sent more than once.
     pub stored: u64,
-    /// Records that a group read again.
+    /// The number of records that a consumer group read again.
     pub read: u64,
 }
 
-/// A run in which a client got nothing done for a second or longer.
+/// A run in which a client made no progress for at least one second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
     pub seed: u64,
     pub length: Duration,
-    /// Who waited, for what, and from when on.
+    /// A description of which client waited, what it waited for, and when the wait began.
     pub detail: String,
 }
 
-/// The failures of one check.
+/// A summary of all failures of one check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Distinct<'a> {
     /// The failure with the lowest seed.
     pub first: &'a Failure,
-    /// The number of seeds with this failure.
+    /// The number of seeds for which the check failed.
     pub count: usize,
 }
 
-/// The failures of one check with the same kind of witness.
+/// A summary of the failures that have the same check and the same [`FailureKind`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Kind<'a> {
-    /// The failure whose run has the fewest events, which is the easiest to read.
+    /// The failure whose run has the fewest events and is therefore the easiest to read.
     pub shortest: &'a Failure,
-    /// The events of its run.
+    /// The number of events in the shortest run.
     pub events: u64,
-    /// The number of seeds with such a failure.
+    /// The number of seeds that failed in this way.
     pub count: usize,
 }
 
-/// Disks whose data random faults have spared.
+/// Counts the disks that were protected from data loss during random faults.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Spared {
     pub disks: u64,
     pub runs: u64,
-    /// The seed of the first such run.
+    /// The lowest seed in which a disk was protected.
     pub first: Option<u64>,
 }
 
-/// The results of all trials.
+/// The combined results of running a scenario with many seeds.
 #[derive(Clone, Debug, Default)]
 pub struct Batch {
-    /// The number of trials.
+    /// The number of runs.
     pub seeds: u64,
-    /// The seeds of all trials.
+    /// The seeds that were run.
     pub done: BTreeSet<u64>,
-    /// The events of each trial with a failure, by its seed.
+    /// The number of events in each failed run, by seed.
     pub lengths: BTreeMap<u64, u64>,
-    /// The number of trials with a failure.
+    /// The number of failed runs.
     pub failed: u64,
-    /// In the order of their seeds.
+    /// All failures, sorted by seed.
     pub failures: Vec<Failure>,
     /// The kinds of the failures, by seed and check. If a check failed several times for one seed, its kinds are in the same order
     /// as its entries in `failures`. [`Batch::failures_with_kinds`] pairs each failure with its kind.
     pub failure_kinds: BTreeMap<(u64, &'static str), Vec<FailureKind>>,
-    /// The runs that lost an acknowledged record although that fails nothing: the settings do not promise to keep it,
-    /// or the scenario expects it. In the order of
-    /// their seeds.
+    /// The runs that lost an acknowledged record without failing, sorted by seed. A loss is not a failure if the configuration does
+    /// not guarantee durability or if the scenario expects the loss.
     pub losses: Vec<Loss>,
-    /// The seeds in which sends or calls of clients failed, or were never answered.
+    /// The seeds in which a client's send or call failed or never received a response.
     pub refusing: Vec<u64>,
-    /// The runs with records that were stored or read twice. In the order of their seeds.
+    /// The runs in which records were stored or consumed more than once, sorted by seed.
     pub repeats: Vec<Repeats>,
-    /// The longest wait of each run with one of a second or longer. In the order of their seeds.
+    /// The longest wait in each run that had a wait of at least one second, sorted by seed.
     pub waits: Vec<Wait>,
-    /// The faults of Apache Kafka itself that runs came upon, each with the first seed and the number of runs.
+    /// The known Apache Kafka bugs that the runs triggered, each with the lowest seed and the number of runs.
     pub known: BTreeMap<KafkaFault, (u64, u64)>,
-    /// How many disks were to lose data and did not, since they had the last in-sync copy of a partition; in how many runs, and the first.
+    /// The disks that random faults left intact because they held the last in-sync replica of a partition.
     pub spared: Spared,
-    /// The rare situations that trials came into: the first seed of each, and in how many trials. Those of [`MARKS`](crate::marks::MARKS) that are missing were
-    /// not tested.
+    /// The coverage points that were reached, each with the lowest seed and the number of runs. Any entry of
+    /// [`MARKS`] that is missing from this map was not tested.
     pub marks: BTreeMap<&'static Mark, (u64, u64)>,
-    /// The sum over all trials.
+    /// The total number of events in all runs.
     pub events: u64,
-    /// The sum over all trials.
+    /// The total number of inputs that the simulator processed in all runs.
     pub turns: u64,
-    /// The sums over all trials.
+    /// The counters, summed over all runs.
     pub counts: Counts,
 }
 
-/// Whether a check of the user's, which stands after all others, had a case in this run.
+/// Returns whether the run exercised the custom check, whose result is the last in the list.
 pub(crate) fn has_own_case(outcome: &Outcome) -> bool {
     outcome.checks.last().is_some_and(|own| own.status != Status::NotExercised)
 }
 
-/// Runs a scenario with every seed of a range on all cores, and returns the failures. [`super::run`] repeats a single run.
+/// Runs a scenario with every seed in `seeds`, using all cores, and returns the combined results. Use [`run`](super::run) to
+/// reproduce a single run.
 #[must_use]
 pub fn run_seeds(scenario: &Scenario, seeds: Range<u64>) -> Batch {
     Trial::of(scenario).run_seeds(seeds)
 }
 
 impl Batch {
-    /// What one trial adds.
+    /// Creates a batch that contains the results of one run.
     pub(super) fn of(scenario: &Scenario, outcome: &Outcome) -> Self {
         let Outcome { seed, .. } = *outcome;
         let found: Vec<_> = super::failures(scenario, &outcome.checks).collect();
@@ -240,7 +240,7 @@ impl Batch {
             .map(move |failure| (failure, remaining.get_mut(&(failure.seed, failure.check)).and_then(Iterator::next)))
     }
 
-    /// Adds the results of other trials. The lists are in order after [`Batch::sort`].
+    /// Adds the results of another batch. Call [`Batch::sort`] afterward to restore the order of the lists.
     pub fn add(&mut self, other: &Self) {
         let Self {
             seeds,
@@ -282,7 +282,7 @@ impl Batch {
         counts.add(&other.counts);
     }
 
-    /// Puts the lists in the order of the seeds: results arrive in the order in which threads and machines finish.
+    /// Sorts the lists by seed. Sorting is needed because results arrive in the order in which threads and machines finish.
     pub fn sort(&mut self) {
         self.failures.sort_by_key(|failure| failure.seed);
         self.losses.sort_by_key(|loss| loss.seed);
@@ -291,7 +291,7 @@ impl Batch {
         self.waits.sort_by_key(|wait| wait.seed);
     }
 
-    /// The rare situations that no trial came into.
+    /// Returns the coverage points that no run reached.
     pub fn unreached(&self) -> impl Iterator<Item = &'static Mark> {
         MARKS.iter().filter(|mark| !self.marks.contains_key(mark))
     }
@@ -322,14 +322,15 @@ impl Batch {
 
     /// Adds the failure for a custom check that no run exercised.
     pub(crate) fn add_unexercised_check(&mut self, first_seed: u64, check: &'static str) {
-        self.add_untested(first_seed, check, "no run had a case for it");
+        self.add_untested(first_seed, check, "no run exercised this check");
     }
 
-    /// The failures by check.
+    /// Groups the failures by check.
     #[must_use]
     pub fn distinct(&self) -> Vec<Distinct<'_>> {
         let mut by_check: BTreeMap<&str, Distinct<'_>> = BTreeMap::new();
-        // A seed may have several unexpected counts. Failures are in the order of seeds, so a repeated seed equals the last one.
+        // One seed can have several unexpected counts. Failures are sorted by seed, so comparing with the previous seed detects
+        // repeats.
         let mut last_seeds: BTreeMap<&str, u64> = BTreeMap::new();
         for failure in &self.failures {
             let is_new = last_seeds.insert(failure.check, failure.seed) != Some(failure.seed);
@@ -338,7 +339,8 @@ impl Batch {
         by_check.into_values().collect()
     }
 
-    /// Events and turns per second, for trials that took `wall`.
+    /// Returns the number of events and the number of simulator inputs processed per second, given that the runs took `wall` in
+    /// real time.
     #[must_use]
     pub fn rates(&self, wall: Duration) -> (u64, u64) {
         let rate = |count: u64| u64::try_from(u128::from(count) * 1_000_000 / u128::from(wall.0.max(1))).unwrap_or(u64::MAX);
@@ -346,7 +348,7 @@ impl Batch {
     }
 }
 
-/// The first seed and the number of runs with something.
+/// Merges a lowest seed and a run count into a map entry.
 fn add_runs<K: Ord>(entry: Entry<'_, K, (u64, u64)>, (first, runs): (u64, u64)) {
     entry.and_modify(|sum| *sum = (sum.0.min(first), sum.1 + runs)).or_insert((first, runs));
 }

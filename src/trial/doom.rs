@@ -1,6 +1,10 @@
-//! When did it become inevitable? From moments along a run, futures with other luck: how many of them fail all the same?
+//! Finds the point of no return, after which a run's failure was inevitable.
 //!
-//! Invariant: all futures of a moment have its past. Scripted faults and pinned choices are part of the scenario and not of luck.
+//! The search forks the run at several points in time, continues each fork with different randomness, and counts how many of these
+//! *futures* still fail.
+//!
+//! Invariant: all futures of one fork point share the same history. Scripted faults and pinned choices belong to the scenario, so
+//! they are the same in every future.
 
 use std::ops::ControlFlow;
 
@@ -12,34 +16,34 @@ use crate::scenario::Scenario;
 use crate::sim::host::{RunOptions, Session};
 use crate::time::{Duration, Instant};
 
-/// The moments from the start to the failure.
+/// The number of intervals into which the time before the failure is divided.
 const MOMENTS: u64 = 12;
-/// Of so many futures all but one fail: then it is decided.
+/// The number of futures that may pass at a point where the failure still counts as inevitable.
 const SPARED: u64 = 1;
-/// Halvings of the time in which it was decided, until it is a few turns.
+/// The maximum number of bisection steps, which narrows the point of no return down to a few simulator steps.
 const HALVINGS: u32 = 10;
 
-/// How many futures of a moment fail.
+/// The number of failing futures at one fork point.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DoomedMoment {
     pub at: Instant,
-    /// The step of the next event.
+    /// The step number of the next event.
     pub step: Step,
     pub failing: u64,
 }
 
-/// The way of a run to its failure.
+/// Shows how a run's failure became more likely over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Doom {
-    /// The number of futures of each moment.
+    /// The number of futures tried at each fork point.
     pub futures: u64,
-    /// In order; the last one is the failure.
+    /// The fork points in chronological order. The last fork point is at the time of the failure.
     pub moments: Vec<DoomedMoment>,
-    /// It was decided between these steps: at the first one futures could still end well.
+    /// The two steps between which the failure became inevitable. At the first step, the run could still have passed.
     pub decided: Option<(Step, Step)>,
 }
 
-/// A run that is stopped at a moment, with what its checks know.
+/// A paused run, together with the state of its checks.
 #[derive(Clone)]
 struct Frame {
     session: Session,
@@ -56,7 +60,7 @@ impl Frame {
         DoomedMoment { at: self.session.world().now(), step: self.session.world().next_step(), failing }
     }
 
-    /// How many of so many futures with other luck violate the check.
+    /// Continues the run with `futures` different seeds and returns how many of them violate `check`.
     fn failing(&self, check: &str, futures: u64) -> u64 {
         let one = |seed| {
             let Self { mut session, mut checks } = self.clone();
@@ -73,13 +77,15 @@ impl Frame {
     }
 }
 
-/// Tries so many futures from moments along the run of a seed. `None`: it does not violate the check.
+/// Searches for the point of no return in the run with `seed`, trying `futures` futures at each fork point. Returns `None` if the
+/// run does not violate `check`.
 #[must_use]
 pub fn doom(scenario: &Scenario, seed: u64, check: &str, futures: u64) -> Option<Doom> {
     doom_until(scenario, seed, check, futures, &mut |_| ControlFlow::Continue(()))
 }
 
-/// The same, with the moments so far for `progress`, which may end the search. Then there is no answer.
+/// Like [`doom`], but reports partial results to `progress`, which can cancel the search. Returns `None` if the search is canceled
+/// before all fork points have been tried.
 pub fn doom_until(
     scenario: &Scenario,
     seed: u64,
@@ -107,12 +113,12 @@ pub fn doom_until(
             decided = Some(frame.session.world().now());
         }
     }
-    // Between the last moment at which it could end well and the next one.
+    // Bisect between the last fork point at which the run could still pass and the next fork point.
     let decided = decided.filter(|_| moments.first().is_some_and(|first| !is_decided(first.failing))).map(|decided| {
         let mut late = decided;
         let mut step = Step(0);
         for _ in 0..HALVINGS {
-            // Whoever has seen the curve may have enough.
+            // All fork points have been reported by now, so the caller may not need a more precise result.
             if progress(&moments).is_break() {
                 break;
             }
@@ -140,7 +146,7 @@ pub fn doom_until(
     Some(Doom { futures, moments, decided })
 }
 
-/// When the run violates the check.
+/// Returns the time at which the run violates `check`.
 fn failure(mut frame: Frame, check: &str) -> Option<Instant> {
     let mut times: Vec<Instant> = Vec::new();
     let checks = &mut frame.checks;

@@ -1,7 +1,7 @@
-//! Distributes seeds over all cores. Each run has its own world on one thread.
+//! Distributes seeds across all cores. Each run is a separate simulation on a single thread.
 //!
-//! Invariant: the result of a seed does not depend on other seeds, on the number of threads or on their order. Seeds are started in
-//! ascending order, so that after a stop at the first failure the lowest failing seed is the same with any number of threads.
+//! Invariant: a seed's result does not depend on other seeds, the number of threads or thread scheduling. Seeds start in ascending
+//! order, so stopping at the first failure finds the same lowest failing seed with any number of threads.
 
 use std::ops::{ControlFlow, Range};
 use std::panic::resume_unwind;
@@ -10,21 +10,21 @@ use std::sync::mpsc::sync_channel;
 
 const JOBS_MAX: usize = 512;
 
-/// The seeds to run, and the number of threads.
+/// The seeds to run and the number of threads to use.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     pub seeds: Range<u64>,
-    /// The number of threads, at least one.
+    /// The number of threads, which is at least one.
     pub jobs: usize,
-    /// The share of the seeds to run.
+    /// The subset of the seeds to run.
     pub shard: Shard,
 }
 
-/// A share of the seeds: every `of`-th one, beginning with number `index` from 0.
+/// A subset of a seed range, which consists of every `of`-th seed starting at the zero-based position `index`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shard {
     pub index: u64,
-    /// The number of shares.
+    /// The total number of shards.
     pub of: u64,
 }
 
@@ -33,14 +33,14 @@ impl Shard {
 }
 
 impl Plan {
-    /// All seeds of a range, on as many threads as the machine has cores.
+    /// Creates a plan that runs every seed in `seeds`, with one thread per core.
     #[must_use]
     pub fn of(seeds: Range<u64>) -> Self {
         let jobs = std::thread::available_parallelism().map_or(1, usize::from);
         Self { seeds, jobs, shard: Shard::WHOLE }
     }
 
-    /// The number of seeds in the share.
+    /// Returns the number of seeds in this plan's shard.
     #[must_use]
     pub fn count(&self) -> u64 {
         let all = self.seeds.end.saturating_sub(self.seeds.start);
@@ -52,13 +52,15 @@ impl Plan {
     }
 }
 
-/// Calls `run` for every seed of a plan on several threads, and `take` with each result on this thread, in the order in which they
-/// finish. When `take` breaks, no further seed is started, but the results of those in progress still arrive.
+/// Calls `run` in parallel for every seed in `plan`, and passes each result to `take` on the calling thread in order of completion.
+///
+/// If `take` returns `ControlFlow::Break`, no more seeds are started, but the results of runs already in progress are still
+/// delivered.
 pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: impl FnMut(u64, R) -> ControlFlow<()>) {
     let (next, is_stopped) = (AtomicU64::new(0), AtomicBool::new(false));
     let jobs = plan.jobs.clamp(1, JOBS_MAX).min(usize::try_from(plan.count()).unwrap_or(JOBS_MAX).max(1));
     if jobs == 1 {
-        // A browser has no threads.
+        // Avoid spawning a thread, because threads are not available in a browser.
         for number in 0..plan.count() {
             let seed = plan.seed(number);
             if take(seed, run(seed)).is_break() {
@@ -73,14 +75,15 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: im
             let results = results.clone();
             let (next, is_stopped, run) = (&next, &is_stopped, &run);
             scope.spawn(move || {
-                // Checked before a seed is taken: each seed that is taken also runs, so a stop leaves no gap below the highest one.
+                // Check the flag before claiming a seed. Every claimed seed then runs, so stopping leaves no gap below the highest
+                // seed.
                 while !is_stopped.load(Ordering::SeqCst) {
                     let number = next.fetch_add(1, Ordering::SeqCst);
                     if number >= plan.count() {
                         break;
                     }
                     let seed = plan.seed(number);
-                    // The receiver is gone only if `take` has panicked.
+                    // The receiver is dropped only if `take` has panicked.
                     if results.send((seed, run(seed))).is_err() {
                         break;
                     }
@@ -88,7 +91,7 @@ pub fn explore<R: Send>(plan: &Plan, run: impl Fn(u64) -> R + Sync, mut take: im
             })
         });
         let workers = workers.collect::<Vec<_>>();
-        // The loop below ends when all senders are gone, and this is the last one outside of the workers.
+        // The loop below ends when all senders have been dropped, and this is the only sender outside the workers.
         drop(results);
         for (seed, result) in done {
             if take(seed, result).is_break() {

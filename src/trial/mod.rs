@@ -1,8 +1,16 @@
-//! Trials: a run that is recorded, checked, and compared with what its scenario expects.
+//! Runs scenarios, checks the runs and compares the results with each scenario's expectation.
 //!
-//! There are three ways to run: [`run`] for one seed, [`run_seeds`](batch::run_seeds) for many, and [`Trial`] for either with options.
-//! [`verdict`] puts the result into words, [`batch`] adds up many results, [`explore`] distributes seeds over all cores, [`what_if`]
-//! lists the faults that can be tried at a step, and [`remedy`] finds settings under which a record would not have been lost.
+//! Use [`run`] for one seed, [`run_seeds`](batch::run_seeds) for many seeds, and [`Trial`] for either with additional options.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`batch`] | aggregates the results of many runs |
+//! | [`explore`] | distributes seeds across all cores |
+//! | [`verdict`] | describes the result of a run |
+//! | [`remedy`] | finds settings that would have prevented a loss |
+//! | [`shrink`] | reduces a failing scenario to a minimal example |
+//! | [`doom`] | finds the point at which a failure became inevitable |
+//! | [`what_if`] | lists the faults that can be injected at a step |
 
 pub mod batch;
 pub mod doom;
@@ -23,60 +31,63 @@ use crate::scenario::{Expectation, Scenario};
 use crate::sim::host::{self, RunOptions, RunSummary};
 use crate::trace::{Names, Trace};
 
-#[allow(deprecated, reason = "the old names stay")]
+#[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use crate::compat::trial::*;
 pub use options::Trial;
 
-/// The result of a trial.
+/// The result of running a scenario with one seed.
 #[derive(Debug)]
 pub struct Outcome {
     pub seed: u64,
-    /// Turns, events and faults.
+    /// The size of the run and the faults that were injected.
     pub summary: RunSummary,
-    /// The trace hash.
+    /// A hash of all events in the run.
     pub hash: u64,
-    /// All checks, in the order of [`CLAIMS`](crate::check::CLAIMS), and after them one of your own.
+    /// The results of the built-in checks in the order of [`CLAIMS`](crate::check::CLAIMS), followed by the result of the custom
+    /// check, if any.
     pub checks: Vec<CheckResult>,
     pub counts: Counts,
-    /// How many acknowledged records were lost at once when the first was.
+    /// The number of acknowledged records that were lost in the first loss of the run.
     pub lost_records: u64,
-    /// How many records were stored again, beyond what their applications had sent.
+    /// The number of duplicate records stored, beyond those that applications sent more than once.
     pub stored_again: u64,
-    /// How long partitions had no consumer, by group.
+    /// The time that partitions spent without a consumer, for each consumer group.
     pub idle_times: Vec<IdleTime>,
-    /// The results of each client, with [`Trial::with_client_summary`].
+    /// The client summary, if it was enabled with [`Trial::with_client_summary`].
     pub account: Option<Account>,
-    /// The events, unless [`Trial::keep_trace`] is off.
+    /// The recorded events, unless recording was disabled with [`Trial::keep_trace`].
     pub trace: Option<Trace>,
-    /// The scenario, where the events are kept and it alone gives the run. [`Outcome::verdict`] runs it again with other settings.
+    /// The scenario, if the trace was kept and the scenario alone reproduces the run. [`Outcome::verdict`] reruns this scenario
+    /// with other settings.
     pub scenario: Option<Box<Scenario>>,
-    /// Whether the expectation is met; `None` when the scenario has none for its settings.
+    /// Whether the run met the scenario's expectation, or `None` if the scenario has no expectation for these settings.
     pub met: Option<bool>,
-    /// The rare situations that the run came into, if it is one of many ([`batch`]).
+    /// The coverage points that the run reached. Coverage is collected only for runs that are part of a [`batch`].
     pub marks: Vec<&'static Mark>,
-    /// The counts that differ from the expectation, one sentence each.
+    /// One message for each counter that does not meet the expectation.
     pub miscounts: Vec<String>,
-    /// Faults without effect, pinned choices that were never made, checks at risk and so on, one sentence each.
+    /// Warnings about the run, such as faults that had no effect, pinned choices that never came up, and checks that are at risk.
     pub warnings: Vec<String>,
 }
 
 impl Outcome {
-    /// The result of a check such as `acks-all-durable`. `None` when there is no such check, see [`CLAIMS`](crate::check::CLAIMS).
+    /// Returns the result of a check such as `acks-all-durable`, or `None` if no check has that name.
+    /// [`CLAIMS`](crate::check::CLAIMS) lists the built-in checks.
     #[must_use]
     pub fn check(&self, name: &str) -> Option<&CheckResult> {
         self.checks.iter().find(|check| check.name == name)
     }
 
-    /// All events in order; empty if [`Trial::keep_trace`] is off.
+    /// Returns all events in order. The slice is empty if recording was disabled with [`Trial::keep_trace`].
     #[must_use]
     pub fn events(&self) -> &[Event] {
         self.trace.as_ref().map_or(&[], |trace| &trace.events)
     }
 
-    /// A check of your own. `check` gets every event in order; its first error violates the claim. It may keep state in variables
-    /// that it captures.
+    /// Runs a custom check on the recorded events.
     ///
-    /// The result is `not-exercised` if [`Trial::keep_trace`] is off.
+    /// The `check` closure receives every event in order and can keep state in captured variables. The first error that the closure
+    /// returns becomes the violation. If recording was disabled with [`Trial::keep_trace`], the status is [`Status::NotExercised`].
     ///
     /// ```
     /// use tribunal::{Duration, Fact, Scenario, Status, WorldFact};
@@ -96,7 +107,7 @@ impl Outcome {
         let violation = events.iter().find_map(|event| check(event).err().map(|detail| (event.step, detail)));
         let (status, step, detail) = match violation {
             Some((step, detail)) => (Status::Violated, Some(step), detail),
-            None if events.is_empty() => (Status::NotExercised, None, "the events were not kept".to_owned()),
+            None if events.is_empty() => (Status::NotExercised, None, "no events were recorded".to_owned()),
             None => (Status::Ok, None, format!("events: {}", events.len())),
         };
         let kind = (status == Status::Violated).then_some(ViolationKind(name));
@@ -104,14 +115,15 @@ impl Outcome {
     }
 }
 
-/// Runs a scenario with a seed, keeps its events and judges it. The same scenario and seed give the same outcome on every machine.
+/// Runs a scenario with one seed, records the events and evaluates all checks. The same scenario and seed produce the same outcome
+/// on every machine.
 #[must_use]
 pub fn run(scenario: &Scenario, seed: u64) -> Outcome {
     Trial::of(scenario).run(seed)
 }
 
-/// Runs a scenario and judges it. `record` gets every event; hash and trace are the caller's to fill in. With many seeds nobody reads
-/// them, so those runs do not compute them.
+/// Runs a scenario, passes every event to `record` and evaluates the checks. The caller fills in the outcome's hash and trace, so
+/// that batch runs can avoid computing them.
 fn judged(
     scenario: &Scenario,
     run: &RunOptions,
@@ -158,13 +170,14 @@ fn judged(
     }
 }
 
-/// Whether checks and counts meet the expectation; `None` when the scenario has none for its settings.
+/// Returns whether the check results and counters meet the scenario's expectation, or `None` if the scenario has no expectation for
+/// its current settings.
 #[must_use]
 pub fn judge(scenario: &Scenario, checks: &[CheckResult], counts: &Counts) -> Option<bool> {
     scenario.expectation().map(|expectation| is_met(expectation, checks) && miscounts(scenario, counts).is_empty())
 }
 
-/// The counts that differ from the expectation: `elections is 3, expected <= 2`.
+/// Returns a message such as `elections is 3, expected <= 2` for each counter that does not meet the expectation.
 #[must_use]
 pub fn miscounts(scenario: &Scenario, counts: &Counts) -> Vec<String> {
     unmet_counts(scenario, counts).map(|(_, detail)| detail).collect()
@@ -177,13 +190,13 @@ fn unmet_counts<'a>(scenario: &'a Scenario, counts: &'a Counts) -> impl Iterator
     unmet.map(|count| (count.count.as_str(), format!("{} is {}, expected {}", count.count, count.actual(counts), count.wanted())))
 }
 
-/// The violations that the scenario does not expect. A run with one is a failure in `explore`.
+/// Returns the violations that the scenario does not expect. `explore` counts any run with such a violation as failed.
 pub fn failures<'a>(scenario: &Scenario, checks: &'a [CheckResult]) -> impl Iterator<Item = &'a CheckResult> {
     let named = scenario.expectation().map(Expectation::named).unwrap_or_default();
     checks.iter().filter(move |check| check.decides && is_violated(check) && !named.contains(check.name))
 }
 
-/// Whether all checks in `violated` are violated, and all that decide and are not named hold.
+/// Returns whether every expected violation occurred and no unexpected violation affects the verdict.
 fn is_met(expectation: &Expectation, checks: &[CheckResult]) -> bool {
     let shown = |name: &String| checks.iter().any(|check| check.name == name && is_violated(check));
     let named = expectation.named();
@@ -195,7 +208,8 @@ fn is_violated(check: &CheckResult) -> bool {
     check.status == Status::Violated
 }
 
-/// The folder for files of tests: where cargo builds, so that `cargo clean` removes them.
+/// Returns the directory for files that tests write. The directory is inside cargo's target directory, so `cargo clean` removes the
+/// files.
 #[cfg(any(feature = "service", feature = "testing"))]
 pub(crate) fn output_folder() -> std::path::PathBuf {
     let program = std::env::current_exe().unwrap_or_default();
@@ -203,35 +217,41 @@ pub(crate) fn output_folder() -> std::path::PathBuf {
     target.map_or_else(std::env::temp_dir, Into::into).join("tribunal")
 }
 
-/// A warning for each topic of the scenario that was not created.
+/// Returns a warning for each of the scenario's topics that was never created.
 fn missing_topics(scenario: &Scenario, names: &Names) -> Vec<String> {
     let created: BTreeSet<&str> = names.topics().map(|(_, name)| name).collect();
     let missing = scenario.topics.iter().filter(|topic| !created.contains(topic.name.as_str()));
     missing
-        .map(|topic| format!("the topic `{}` was never created: its request was refused or not answered in time", topic.name))
+        .map(|topic| {
+            format!("topic `{}` was never created, because the CreateTopics request was rejected or timed out", topic.name)
+        })
         .collect()
 }
 
 fn warnings(scenario: &Scenario, summary: &RunSummary, checks: &[CheckResult]) -> Vec<String> {
     let mut warnings = Vec::new();
-    // A scripted fault without effect is most likely a mistake. A random one may find no target at its time.
+    // A scripted fault that has no effect is probably an error in the scenario. A random fault may simply have had no target when
+    // it fired.
     for fault in summary.faults.iter().filter(|fault| !fault.is_random && fault.effect.is_nothing()) {
         warnings.push(format!("this fault had no effect: {}", fault.text));
     }
     for pin in &summary.unmet_pins {
-        warnings.push(format!("this choice was never made: {}", scenario.pin_text(pin)));
+        warnings.push(format!("this pinned choice never came up in the run: {}", scenario.pin_text(pin)));
     }
     for check in checks.iter().filter(|check| check.decides && check.status == Status::AtRisk) {
-        warnings.push(format!("{} is at risk at the end: {}", check.name, check.detail));
+        warnings.push(format!("{} is at risk at the end of the run: {}", check.name, check.detail));
     }
     let known = checks.iter().filter(|check| check.status == Status::NotPromised).filter_map(|check| Some((check.known?, check)));
-    warnings.extend(known.map(|(fault, check)| format!("{fault}; {} found it", check.name)));
+    warnings.extend(known.map(|(fault, check)| format!("{fault} (detected by {})", check.name)));
     for service in &scenario.services {
-        warnings.push(format!("`{}` does nothing here: a test in Rust gives the function of a service", service.setup.name));
+        warnings.push(format!(
+            "service `{}` does nothing in this run, because only a Rust test can provide a service's code",
+            service.setup.name
+        ));
     }
     warnings.extend(scenario.notes.iter().cloned());
     for key in &scenario.no_effect {
-        warnings.push(format!("this key of Kafka has no effect here: {key}"));
+        warnings.push(format!("this Kafka setting has no effect in the simulator: {key}"));
     }
     warnings
 }

@@ -1,4 +1,4 @@
-//! A trial with options: the host, what is kept, a check of the user's, the seeds.
+//! The [`Trial`] builder, which configures how a scenario is run.
 
 use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
@@ -12,10 +12,11 @@ use crate::scenario::Scenario;
 use crate::sim::host::{HostKind, RunOptions};
 use crate::trace::Recorder;
 
-/// Makes a check of the user's for one run.
+/// A factory that creates a custom check for each run.
 type NewCheck<'a> = Box<dyn Fn() -> Box<dyn CustomCheck + 'a> + Sync + 'a>;
 
-/// A scenario, and how it is to be run. Without options it does what [`run`](super::run) and [`run_seeds`](super::batch::run_seeds) do.
+/// A builder for running a scenario with options. With the default options, a trial behaves like [`run`](super::run) and
+/// [`run_seeds`](super::batch::run_seeds).
 ///
 /// ```
 /// use tribunal::{Duration, Scenario, Trial};
@@ -40,17 +41,18 @@ impl<'a> Trial<'a> {
         Self { scenario, host: HostKind::Plain, keeps_trace: true, keeps_account: false, new_check: None }
     }
 
-    /// What executes the run; every host gives the same one. Default: the plain loop.
+    /// Selects the host that executes the run. All hosts produce the same events. The default is [`HostKind::Plain`].
     pub fn host(self, host: HostKind) -> Self {
         Self { host, ..self }
     }
 
-    /// Whether the outcome of [`Trial::run`] has the events. Default: it has. Runs of many seeds never keep them.
+    /// Sets whether [`Trial::run`] records the events in its outcome. The default is `true`. Batch runs never record events.
     pub fn keep_trace(self, keeps_trace: bool) -> Self {
         Self { keeps_trace, ..self }
     }
 
-    /// The outcome has an [`Account`](crate::check::Account) of the results of each client, which costs some time and memory.
+    /// Adds a [client summary](crate::check::Account) to the outcome. Collecting each client's results takes additional time and
+    /// memory.
     pub fn with_client_summary(self) -> Self {
         Self { keeps_account: true, ..self }
     }
@@ -61,15 +63,15 @@ impl<'a> Trial<'a> {
         self.with_client_summary()
     }
 
-    /// A check of your own, made anew for each run. It judges the run while it goes on, and sees what is committed. Its result is the
-    /// last of [`Outcome::checks`].
+    /// Adds a custom check. `new_check` creates a fresh instance of the check for each run.
+    ///
+    /// The check observes the run as it happens and can see which records are committed. Its result is the last entry in
+    /// [`Outcome::checks`].
     ///
     /// ```
-    /// use std::collections::BTreeSet;
+    /// use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, Trial};
     ///
-    /// use tribunal::{ClientFact, Duration, Event, Fact, CustomCheck, RunState, Scenario, Trial};
-    ///
-    /// /// What a group reads is committed: no failure can take it back.
+    /// /// Checks that consumers read only committed records, which survive a failover.
     /// #[derive(Default)]
     /// struct ReadsAreSafe {
     ///     reads: u64,
@@ -84,7 +86,7 @@ impl<'a> Trial<'a> {
     ///         let Fact::Client(ClientFact::PollReturned { poll }) = &event.fact else { return Ok(()) };
     ///         self.reads += 1;
     ///         let end = state.committed_end(poll.partition);
-    ///         if poll.position <= end { Ok(()) } else { Err(format!("read up to {}, and only {end} is committed", poll.position)) }
+    ///         if poll.position <= end { Ok(()) } else { Err(format!("a consumer read past the committed end offset {end}")) }
     ///     }
     ///
     ///     fn cases(&self) -> u64 {
@@ -104,19 +106,19 @@ impl<'a> Trial<'a> {
     /// # Ok::<(), tribunal::ScenarioError>(())
     /// ```
     ///
-    /// If no run had a case for the check, that is a failure as well: it has tested nothing.
+    /// A batch also fails if none of its runs exercises the custom check, because the check has then tested nothing.
     pub fn with_check<C: CustomCheck + 'a>(self, new_check: impl Fn() -> C + Sync + 'a) -> Self {
         Self { new_check: Some(Box::new(move || Box::new(new_check()))), ..self }
     }
 
-    /// Runs one seed and judges it.
+    /// Runs the scenario with one seed and evaluates the checks.
     #[must_use]
     pub fn run(&self, seed: u64) -> Outcome {
         let mut own = self.new_check.as_ref().map(|new_check| new_check());
         self.run_checked(seed, own.as_deref_mut().map(|own| own as &mut dyn CustomCheck))
     }
 
-    /// The same with a check that the caller has made.
+    /// Like [`Trial::run`], but uses a custom check instance that the caller provides.
     pub(crate) fn run_checked(&self, seed: u64, own: Option<&mut dyn CustomCheck>) -> Outcome {
         let mut recorder = Recorder::new(self.keeps_trace);
         let checks = self.checks(seed, self.keeps_account);
@@ -129,14 +131,16 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Runs every seed of a range on all cores, and adds up the results.
+    /// Runs the scenario with every seed in `seeds`, using all cores, and returns the combined results.
     #[must_use]
     pub fn run_seeds(&self, seeds: Range<u64>) -> Batch {
         self.run_plan(&Plan::of(seeds), &BTreeSet::new(), &mut |_, _| ControlFlow::Continue(()))
     }
 
-    /// Runs every seed of a plan that is not `done` yet, until `after_each` breaks. It gets the results so far, and those of the last
-    /// run alone.
+    /// Runs every seed in `plan` that is not already in `done`.
+    ///
+    /// After each run, `after_each` receives the combined results so far and the results of that run alone. The callback can stop
+    /// the search by returning `ControlFlow::Break`.
     pub fn run_plan(
         &self,
         plan: &Plan,
@@ -159,7 +163,8 @@ impl<'a> Trial<'a> {
         batch
     }
 
-    /// A run with an account and with marks. It has no hash: with many seeds nobody reads that.
+    /// Runs one seed of a batch with a client summary and coverage tracking. Batches do not use the event hash, so it is not
+    /// computed.
     fn run_one_of_many(&self, seed: u64) -> Outcome {
         let mut own = self.new_check.as_ref().map(|new_check| new_check());
         let own = own.as_deref_mut().map(|own| own as &mut dyn CustomCheck);

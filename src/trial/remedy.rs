@@ -1,4 +1,4 @@
-//! Tests the settings that a verdict suggests. A suggestion is printed only if the same run with it keeps the records.
+//! Verifies the fixes that a verdict suggests. A fix is printed only if rerunning the same seed with that fix prevents the loss.
 
 use super::Trial;
 use crate::check::loss::{Suggestion, Verdict};
@@ -6,8 +6,10 @@ use crate::check::{Account, CheckResult, Status};
 use crate::config::{Variant, Variants};
 use crate::scenario::Scenario;
 
-/// Repeats the run with each suggestion of the verdict, then with today's rules instead of older ones. Returns the verdict with the
-/// first that keeps what was lost, or with the note that none does. Skips settings that are in force already.
+/// Reruns the scenario with each fix that the verdict suggests, and then with each historical behavior replaced by the current
+/// behavior. Settings that are already in effect are skipped.
+///
+/// Returns the verdict with the first fix that prevents the loss, or with a note that no fix worked.
 #[must_use]
 pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, seed: u64) -> Verdict {
     let mut tried = Vec::new();
@@ -26,7 +28,7 @@ pub fn confirm(verdict: Verdict, violated: &CheckResult, scenario: &Scenario, se
     if verdict.suggestions().is_empty() && tried.is_empty() { verdict } else { verdict.kept_by_none(&tried) }
 }
 
-/// For each older rule in force, a suggestion with the current one.
+/// Returns a suggestion to use the current behavior for each historical behavior that the scenario enables.
 fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
     let replaced = Variants::ALL.iter().filter(|variant| scenario.variants.word(variant.name) != Some(variant.default));
     let suggestion = |variant: &Variant| {
@@ -38,18 +40,18 @@ fn current_rules(scenario: &Scenario) -> Vec<Suggestion> {
 
 fn is_in_force(scenario: &Scenario, setting: &str) -> bool {
     changed(scenario, &[setting.to_owned()]).is_some_and(|changed| {
-        // The lists of settings differ in any case. What counts is whether they change anything else.
+        // The lists of settings always differ, so compare only the rest of the scenario.
         let settings = scenario.settings.clone();
         Scenario { settings, ..changed } == *scenario
     })
 }
 
-/// Whether the producer of the verdict loses no acknowledged record with these settings. For a check without a producer, whether it
-/// holds.
+/// Returns whether the verdict's producer loses no acknowledged records with these settings. If the verdict concerns no producer,
+/// returns whether the violated check now passes.
 fn keeps(scenario: &Scenario, seed: u64, settings: &[String], verdict: &Verdict, violated: &CheckResult) -> bool {
     let Some(changed) = changed(scenario, settings) else { return false };
     let outcome = Trial::of(&changed).keep_trace(false).with_client_summary().run(seed);
-    // With other settings the run takes another course, in which another producer may lose records. The verdict is about this one.
+    // Different settings change the run, so another producer may now lose records. Only the verdict's producer matters here.
     match verdict.producer() {
         Some(producer) => outcome.account.as_ref().is_some_and(|account| !has_lost(account, producer)),
         None => !outcome.checks.iter().any(|check| check.name == violated.name && check.status == Status::Violated),

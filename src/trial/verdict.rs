@@ -1,6 +1,6 @@
-//! The result of a run in words: the explanation of a violated check, and the sentence with which a run ends.
+//! Describes the result of a run, with an explanation for each violated check and a one-line conclusion.
 //!
-//! Invariant: that sentence names a loss of acknowledged records first, whatever the scenario expects.
+//! Invariant: if acknowledged records were lost, the conclusion reports the loss first, even if the scenario expects it.
 
 use super::{Outcome, failures, is_violated, remedy};
 use crate::check::loss::{Verdict, command};
@@ -11,14 +11,18 @@ use crate::trace::Trace;
 use crate::trace::narration::listed;
 
 impl Outcome {
-    /// The explanation of a violated check from the events: for a lost record which broker acknowledged it, where its copies were,
-    /// and what removed them. A setting that it names has been tried: the same seed was run again with it, and kept the record. It ends
-    /// with the command that repeats the run. For a scenario from code, write its `text` to the file in that command.
+    /// Builds an explanation of a violated check from the run's events.
+    ///
+    /// For a lost record, the explanation shows which broker acknowledged the record, which replicas had it and what removed it.
+    /// Any suggested setting has been verified by rerunning the same seed with that setting.
+    ///
+    /// The explanation ends with a command that reproduces the run. If the scenario was built in code, first write its `text` to
+    /// the file named in that command.
     #[must_use]
     pub fn verdict(&self, check: &CheckResult) -> Verdict {
         let again = self.trace.as_ref().and_then(Trace::run).map(|run| {
-            // An embedded scenario runs by its name, any other by its file. The texts are compared, since a file may have the same
-            // name.
+            // A built-in scenario is run by name, and any other scenario by file name. Compare the texts, because a file may have
+            // the same name as a built-in scenario.
             let is_embedded = embedded(&run.scenario).is_some_and(|(_, text)| run_text(text) == run.text);
             let ending = if is_embedded { "" } else { ".toml" };
             command(&RunFacts { scenario: format!("{}{ending}", run.scenario), ..(**run).clone() })
@@ -26,11 +30,11 @@ impl Outcome {
         self.verdict_with_command(check, again.as_deref())
     }
 
-    /// The same for a caller that knows the command which repeats the run.
+    /// Like [`Outcome::verdict`], but the caller provides the command that reproduces the run.
     #[must_use]
     pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Verdict {
         let verdict = Verdict::of(self.events(), check, again);
-        // A run with other settings would not have a check of the user's, and so would seem to pass it.
+        // Fixes cannot be verified for a custom check. The rerun would not include that check, so every fix would appear to work.
         let can_be_tried = is_violated(check) && claim(check.name).is_some();
         match self.scenario.as_deref().filter(|_| can_be_tried) {
             Some(scenario) => remedy::confirm(verdict, check, scenario, self.seed),
@@ -96,11 +100,15 @@ pub fn lost_records(account: &Account) -> Option<String> {
     }
 }
 
-/// A run without expectations ends with status 0 whatever it violates. So a broken promise is a warning, which `--json` has and on which
-/// `--strict` fails.
+/// Returns a warning if a scenario without an expectation violates a guarantee. Such a run exits with status 0 regardless of
+/// violations. The warning appears in `--json` output and makes `--strict` fail.
 pub(super) fn unjudged_warning(met: Option<bool>, checks: &[CheckResult]) -> Option<String> {
     let broken: Vec<&str> = checks.iter().filter(|check| check.decides && is_violated(check)).map(|check| check.name).collect();
     let is_unnoticed = met.is_none() && !broken.is_empty();
-    is_unnoticed
-        .then(|| format!("a promise is broken ({}); without expectations that fails only a --strict run", broken.join(", ")))
+    is_unnoticed.then(|| {
+        format!(
+            "the run violated {}, but the scenario has no expectation, so the run fails only with --strict",
+            check_names(&broken)
+        )
+    })
 }

@@ -1,9 +1,7 @@
-//! The faults that can be tried at a step of a run, and the scenario with one of them.
+//! Lists the faults that can be injected at a given step of a run, and applies them to the scenario.
 //!
-//! A fork is the same scenario with one more fault or pinned choice, run from the start: up to the step both runs have the same events,
-//! since no choice depends on another (see [`choice`](crate::choice)).
-//!
-//! Called by: the screen's `f`.
+//! A fork is the original scenario plus one fault or pinned choice, run again from the start. Both runs have the same events up to
+//! the fork step, because random choices are independent of each other (see [`choice`](crate::choice)).
 
 use crate::choice::{ChoiceKind, Pin, Subject};
 use crate::config::Profile;
@@ -14,38 +12,38 @@ use crate::time::Duration;
 use crate::trace::View;
 use crate::trace::view::ProcessState;
 
-/// How many events after the step are searched for a message that it sends.
+/// The number of later events to search for a message that the selected step caused.
 const AHEAD: usize = 300;
 
-/// What a fault can be tried on.
+/// A process or message into which a fault can be injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Target {
     Process(ProcessId),
-    /// The message sent at that step.
+    /// The message that was sent at this step.
     Message(Step),
 }
 
-/// A change of the run.
+/// A change that can be applied to a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
-    /// For a menu: `crashes, and restarts after 1s`.
+    /// The menu label, such as `crashes and restarts after 1s`.
     pub text: String,
     pub argument: Argument,
 }
 
-/// A change as the command line has it.
+/// A change expressed as a command-line argument.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Argument {
-    /// Of `--fault`.
+    /// The value of a `--fault` option.
     Fault(String),
-    /// Of `--choose`.
+    /// The value of a `--choose` option.
     Choice(String),
-    /// Of `--set`, from the start of the run: keys and values that belong together.
+    /// The keys and values of related `--set` options, which apply from the start of the run.
     Settings(Vec<(String, String)>),
 }
 
 impl Argument {
-    /// The scenario with the change.
+    /// Returns a copy of `scenario` with the change applied.
     pub fn apply(&self, scenario: &Scenario) -> Result<Scenario, ScenarioError> {
         match self {
             Self::Fault(fault) => scenario.with_fault(fault),
@@ -55,8 +53,8 @@ impl Argument {
     }
 }
 
-/// What the event at a step is about: the message that it sends or that caused it, and its process. `None` for a step of the world
-/// itself.
+/// Returns the possible fault targets for the event at `step`: the event's process, any message that caused the event or was sent
+/// because of it, and that message's sender and receiver. The simulator itself is never a target.
 #[must_use]
 pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     let Some(event) = event_at(events, step) else { return Vec::new() };
@@ -69,7 +67,7 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     let index = usize::try_from(step.0).unwrap_or(usize::MAX);
     let later = events.get(index..).unwrap_or(&[]).iter().take(AHEAD);
     let sends = |event: &&Event| matches!(event.fact, Fact::Network(NetworkFact::MessageSent { .. }));
-    // The message itself, the one that the event answers, and the first one that it sends.
+    // The candidates are the message itself, the message that the event responds to, and the first message that the event sends.
     let arrived = |step: Step| match event_at(events, step).map(|event| &event.fact) {
         Some(Fact::Network(NetworkFact::MessageDelivered { sent, .. })) => Some(*sent),
         _ => None,
@@ -93,7 +91,8 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     if event.process != ProcessId::World {
         add(Target::Process(event.process));
     }
-    // A fault of the process is easier to imagine than one of its messages, unless the step is a message.
+    // List the process first unless the step is a network event, because process faults are easier to understand than message
+    // faults.
     if !matches!(event.fact, Fact::Network(_)) {
         targets.sort_by_key(|target| matches!(target, Target::Message(_)));
     }
@@ -109,7 +108,8 @@ pub fn targets(events: &[Event], step: Step) -> Vec<Target> {
     targets
 }
 
-/// The changes that apply to a target at a step. Empty: there are none, such as for a process that has not started.
+/// Returns the changes that can be applied to `target` at the current step. The list can be empty, for example if the process has
+/// not started.
 #[must_use]
 pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View, target: Target) -> Vec<Change> {
     let candidates = match target {
@@ -120,24 +120,24 @@ pub fn changes(scenario: &Scenario, events: &[Event], names: &Names, view: &View
             changes
         }
     };
-    // The reader of scenarios decides: a consumer can be closed and an admin client cannot, for instance.
+    // The scenario parser decides which changes are valid. For example, a consumer can be shut down but an admin client cannot.
     candidates.into_iter().filter(|change| change.argument.apply(scenario).is_ok()).collect()
 }
 
 fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessId) -> Vec<Change> {
     let name = names.process(process);
     let state = view.process(process).map(|known| known.state).unwrap_or_default();
-    // After all events of this instant, so that the runs are equal up to here.
+    // Inject the fault after all events at this instant, so that both runs are identical up to this point.
     let at = time_text(Duration(view.at().plus(Duration(1)).0));
     let fault =
         |text: &str, fault: String| Change { text: text.to_owned(), argument: Argument::Fault(format!("at = \"{at}\", {fault}")) };
-    // A fault has to end before the run does.
+    // A fault must end before the run does.
     let left = Duration::from_millis((scenario.duration.0.saturating_sub(view.at().0) / 2_000).max(1));
     let factor = if scenario.profile == Profile::Kafka { 10 } else { 1 };
     let span = |seconds: u64| time_text(Duration::from_secs(seconds * factor).min(left));
     let (short, long) = (span(1), span(3));
     if matches!(state, ProcessState::Down(_) | ProcessState::Halted | ProcessState::Stopped) {
-        return vec![fault("starts again", format!("restart = \"{name}\""))];
+        return vec![fault("restarts", format!("restart = \"{name}\""))];
     }
     if state == ProcessState::NotStarted {
         return Vec::new();
@@ -151,35 +151,35 @@ fn of_process(scenario: &Scenario, names: &Names, view: &View, process: ProcessI
         .collect();
     let others = others.join(", ");
     vec![
-        fault(&format!("crashes, and is back after {short}"), format!("crash = \"{name}\", restart-after = \"{short}\"")),
-        fault("crashes, and does not come back", format!("crash = \"{name}\"")),
+        fault(&format!("crashes and restarts after {short}"), format!("crash = \"{name}\", restart-after = \"{short}\"")),
+        fault("crashes and stays down", format!("crash = \"{name}\"")),
         fault(
-            &format!("loses power, and what it had not synced; back after {short}"),
+            &format!("loses power and unsynced data, restarts after {short}"),
             format!("power-off = \"{name}\", restart-after = \"{short}\""),
         ),
-        fault(&format!("stands still for {long}"), format!("pause = \"{name}\", resume-after = \"{long}\"")),
+        fault(&format!("pauses for {long}"), format!("pause = \"{name}\", resume-after = \"{long}\"")),
         fault(
-            &format!("is cut off from all others for {long}"),
+            &format!("is isolated from the network for {long}"),
             format!("cut = [\"{name}\", [{others}]], heal-after = \"{long}\""),
         ),
         fault(
-            &format!("is slow for {long}: its messages take 300ms longer"),
+            &format!("has its messages delayed by 300ms for {long}"),
             format!("delay = {{ from = \"{name}\", to = [{others}], by = \"300ms\" }}, heal-after = \"{long}\""),
         ),
-        fault("has a clock that jumps 1h ahead", format!("clock-jump = {{ process = \"{name}\", by = \"1h\" }}")),
-        fault("cannot sync its disk the next time", format!("disk = {{ of = \"{name}\", fault = \"sync-fails\", times = 1 }}")),
+        fault("has its clock jump 1h ahead", format!("clock-jump = {{ process = \"{name}\", by = \"1h\" }}")),
+        fault("fails its next disk sync", format!("disk = {{ of = \"{name}\", fault = \"sync-fails\", times = 1 }}")),
         fault(
-            &format!("has a disk that stalls for {short}"),
+            &format!("has disk stalls for {short}"),
             format!("disk = {{ of = \"{name}\", fault = \"stalls\", stall = \"300ms\" }}, heal-after = \"{short}\""),
         ),
-        fault("is shut down in order", format!("shutdown = \"{name}\"")),
+        fault("shuts down gracefully", format!("shutdown = \"{name}\"")),
     ]
 }
 
 fn of_message(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> {
     let Some(event) = event_at(events, sent) else { return Vec::new() };
     let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
-    // A choice numbers the messages of its kind on their link.
+    // A pinned choice identifies a message by its index among the messages of the same type on the same link.
     let is_alike = |other: &&Event| {
         other.process == event.process
             && matches!(&other.fact, Fact::Network(NetworkFact::MessageSent { to: receiver, message: another })
@@ -203,21 +203,22 @@ fn of_message(scenario: &Scenario, events: &[Event], sent: Step) -> Vec<Change> 
     changes
 }
 
-/// What a broker can do about a call of a client. `sent`: the step of its request or of the answer.
+/// Returns the response faults that a broker can inject for a client request. `sent` is the step at which the request or its
+/// response was sent.
 fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
     let Some(event) = event_at(events, sent) else { return Vec::new() };
     let Fact::Network(NetworkFact::MessageSent { to, message }) = &event.fact else { return Vec::new() };
     let client = if message.is_response { *to } else { event.process };
     let api = ANSWERED_APIS.iter().find(|(_, number)| *number == message.api as u8);
     let (Some((api, _)), ProcessId::Client(_)) = (api, client) else { return Vec::new() };
-    // The request is what an answer names as its origin.
+    // A response's origin is the step at which its request was sent.
     let Some(request) = event_at(events, if message.is_response { event.trail.origin } else { sent }) else { return Vec::new() };
     let is_same_api = |step: Step| {
         matches!(event_at(events, step).map(|event| (event.process, &event.fact)),
             Some((process, Fact::Network(NetworkFact::MessageSent { message: other, .. })))
                 if process == client && (other.api, other.is_response) == (message.api, false))
     };
-    // The fault counts calls in the order in which brokers read them, from the instant after the request was sent.
+    // The fault counts requests in the order in which brokers receive them, starting just after this request was sent.
     let at = request.at.plus(Duration(1));
     let later = events.get(usize::try_from(request.step.0).unwrap_or(usize::MAX)..).unwrap_or(&[]).iter();
     let mut read = later.filter(|event| event.at >= at).filter_map(|event| match event.fact {
@@ -231,10 +232,13 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
         argument: Argument::Fault(format!("at = \"{at}\", response = \"{api}={harm},from={from},client={client}\"")),
     };
     let mut changes = if message.is_response {
-        // That it is late is a change of the message already.
-        vec![change("is dropped by its broker: the connection closes instead", "drop")]
+        // Delaying the response is already offered as a message fault.
+        vec![change("is dropped, and the broker closes the connection", "drop")]
     } else {
-        vec![change("is carried out, and its connection closes instead of the answer", "drop"), change("is answered 1s late", "1s")]
+        vec![
+            change("is processed, but the connection closes before the response", "drop"),
+            change("gets its response 1s late", "1s"),
+        ]
     };
     let error = match message.api {
         ApiKey::Produce => "NOT_ENOUGH_REPLICAS",
@@ -243,7 +247,7 @@ fn of_answer(events: &[Event], names: &Names, sent: Step) -> Vec<Change> {
         ApiKey::EndTxn | ApiKey::AddPartitionsToTxn | ApiKey::AddOffsetsToTxn | ApiKey::TxnOffsetCommit => "NOT_COORDINATOR",
         _ => return changes,
     };
-    let refused = if message.is_response { "is an error instead, and nothing was done" } else { "is refused" };
+    let refused = if message.is_response { "reports that the request was rejected" } else { "is rejected" };
     changes.push(change(&format!("{refused}: {error}"), error));
     changes
 }

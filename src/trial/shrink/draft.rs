@@ -1,4 +1,4 @@
-//! A scenario as a table that can be edited, and as a text for people.
+//! An editable TOML representation of a scenario, which can be printed as readable text.
 
 use std::fmt::Write as _;
 
@@ -8,7 +8,7 @@ use super::edits::silence;
 use crate::scenario::Scenario;
 use crate::time::Duration;
 
-/// The tables of a scenario in the order in which its story is told. Those that are not here come first.
+/// The order in which a scenario's tables are printed. Unlisted tables come first.
 const ORDER: [&str; 15] = [
     "cluster",
     "variants",
@@ -27,24 +27,24 @@ const ORDER: [&str; 15] = [
     "expect",
 ];
 
-/// What a reader wants to know first.
+/// The top-level keys that are printed first.
 const GENERAL: [&str; 2] = ["name", "story"];
 
-/// The keys that say what a table is about.
+/// The keys that identify a table and are printed first within it.
 const FIRST: [&str; 6] = ["name", "id", "at", "after", "topic", "group"];
 
-/// A longer line is broken up.
+/// The maximum line length for inline tables. Longer tables are printed as sections.
 const COLUMNS: usize = 120;
 
-/// What only explains a run or judges it.
+/// The keys that only describe or evaluate a run and do not affect its events.
 const COMMENTARY: [&str; 8] = ["story", "fixed-by", "sources", "kind", "expect", "rules", "guide", "services"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Draft(pub(super) Table);
 
 impl Draft {
-    /// The scenario as a run with this seed has it, with its settings in the text and without commentary. `None` if its text is not all
-    /// of it.
+    /// Creates a draft of the scenario as it runs with `seed`. The draft includes any overridden settings and omits the descriptive
+    /// keys. Returns `None` if the scenario cannot be expressed as text.
     pub(super) fn of(scenario: &Scenario, seed: u64) -> Option<Self> {
         let drawn = scenario.drawn(seed);
         let mut draft = Self(scenario.text.parse().ok()?);
@@ -73,7 +73,8 @@ impl Draft {
         }
     }
 
-    /// A rule of an older release has its place in `[variants]`. Any other setting has the form of an option.
+    /// Adds a setting to the draft. A historical behavior goes into `[variants]`, and any other setting becomes a `[[vary]]` entry
+    /// with a single value.
     fn with_setting(self, key: &str, value: &str) -> Self {
         let mut named = self.clone();
         let variants = named.0.entry("variants").or_insert_with(|| Value::Table(Table::new()));
@@ -90,13 +91,13 @@ impl Draft {
         option
     }
 
-    /// The tables of one kind, such as `[[faults]]`.
+    /// Returns the array of tables under `key`, such as `[[faults]]`, and creates the array if it is missing.
     pub(super) fn list(&mut self, key: &str) -> &mut Vec<Value> {
         let list = self.0.entry(key).or_insert_with(|| Value::Array(Vec::new()));
         if !list.is_array() {
             *list = Value::Array(Vec::new());
         }
-        let Value::Array(list) = list else { unreachable!("it is one now") };
+        let Value::Array(list) = list else { unreachable!("the value was just replaced with an array") };
         list
     }
 
@@ -110,7 +111,7 @@ impl Draft {
 
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
-        // Writing to a String does not fail.
+        // Writing to a `String` cannot fail.
         let mut general: Vec<_> = self.0.iter().filter(|(_, value)| !is_section(value)).collect();
         general.sort_by_key(|(key, _)| GENERAL.iter().position(|first| first == key).unwrap_or(GENERAL.len()));
         for (key, value) in general {
@@ -119,7 +120,8 @@ impl Draft {
         let place = |key: &str| ORDER.iter().position(|known| *known == key);
         let mut sections: Vec<_> = self.0.iter().filter(|(_, value)| is_section(value)).collect();
         sections.sort_by_key(|(key, _)| place(key));
-        // What fits in a line is read at a glance. It stands first, since a section has all keys below its head.
+        // Inline tables are easier to read. They must come first, because TOML assigns every key after a section header to that
+        // section.
         let (short, long): (Vec<_>, Vec<_>) = sections.into_iter().partition(|(key, value)| inline(key, value).is_some());
         text.extend(short.iter().filter_map(|(key, value)| inline(key, value)));
         for (key, section) in long {
@@ -136,7 +138,7 @@ impl Draft {
     }
 }
 
-/// A section with one line for each of its tables, if none is too long for that.
+/// Formats a section with one line per table. Returns `None` if any line would be too long.
 fn inline(key: &str, section: &Value) -> Option<String> {
     let line = |table: &Table| {
         let entries: Vec<_> = in_order(table).into_iter().map(|(key, value)| format!("{} = {value}", written(key))).collect();
@@ -171,14 +173,14 @@ fn write_section(text: &mut String, head: &str, table: &Table) {
     }
 }
 
-/// What a table is about comes first.
+/// Returns a table's entries with the identifying keys first.
 fn in_order(table: &Table) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = table.iter().collect();
     entries.sort_by_key(|(key, _)| FIRST.iter().position(|first| first == key).unwrap_or(FIRST.len()));
     entries
 }
 
-/// A key with dots needs quotes.
+/// Formats a TOML key, adding quotes if the key contains dots or other special characters.
 fn written(key: &str) -> String {
     let is_bare = key.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_');
     if is_bare { key.to_owned() } else { Value::String(key.to_owned()).to_string() }

@@ -1,4 +1,5 @@
-//! What is tried to make a draft smaller. Each function returns drafts with one change; which of them still fail, the search finds out.
+//! The edits that shrinking tries. Each function returns candidate drafts that contain one change, and the search runs the
+//! candidates to see which still fail.
 
 use toml::{Table, Value};
 
@@ -6,14 +7,14 @@ use super::draft::Draft;
 use crate::scenario::{read_time, time_text};
 use crate::time::Duration;
 
-/// The lists whose elements can go, in this order: what causes most events first.
+/// The lists from which elements can be removed. The lists that cause the most events come first.
 pub(super) const LISTS: [&str; 10] =
     ["faults", "admin", "consumers", "producers", "topics", "servers", "clocks", "vary", "choices", "network"];
 
-/// The units to which times are rounded, the roundest first.
+/// The units to which times are rounded, in microseconds, largest first.
 const ROUND: [u64; 4] = [1_000_000, 100_000, 10_000, 1_000];
 
-/// Without `size` neighbours in a list, and without what names them.
+/// Returns drafts that each omit `size` consecutive elements of `list`, along with everything that refers to those elements.
 pub(super) fn without_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let count = draft.count(list);
     let starts = (0..count).step_by(size.max(1));
@@ -32,8 +33,8 @@ pub(super) fn without_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<
     removed.collect()
 }
 
-/// `size` neighbours in a list of clients start when the run is over. The numbers of those after them stay, and with them their luck, which
-/// they lose when a client is removed.
+/// Returns drafts that each disable `size` consecutive clients. Unlike removing a client, disabling it preserves the numbers of
+/// later clients and therefore their random choices.
 pub(super) fn with_silent_neighbours(draft: &Draft, list: &str, size: usize) -> Vec<Draft> {
     let Some(end) = time_of(&draft.0, "duration") else { return Vec::new() };
     let starts = (0..draft.count(list)).step_by(size.max(1));
@@ -46,19 +47,20 @@ pub(super) fn with_silent_neighbours(draft: &Draft, list: &str, size: usize) -> 
     silenced.collect()
 }
 
-/// A client starts when the run is over, and has nothing to do.
+/// Disables a client by removing its workload and delaying its start until the end of the run.
 pub(super) fn silence(client: &mut Table, end: Duration) {
     client.retain(|key, _| ["id", "number", "count", "topic", "topics", "pattern", "assign", "group"].contains(&key));
     client.insert("start".to_owned(), Value::String(time_text(Duration(end.0.saturating_sub(1)))));
 }
 
-/// A topic's name or a client's id.
+/// Returns a topic's name or a client's ID.
 fn name_of(table: &Value) -> Option<String> {
     let table = table.as_table()?;
     table.get("name").or_else(|| table.get("id")).and_then(Value::as_str).map(str::to_owned)
 }
 
-/// A producer goes with its topic, and a fault with its only target. A region stays without the client.
+/// Removes everything that depends on `name`, such as the producers of a topic or a fault with no other target. A region is kept
+/// but no longer lists the removed client.
 fn remove_users(draft: &mut Draft, name: &str) {
     let regions = draft.0.get_mut("regions").and_then(Value::as_array_mut).into_iter().flatten();
     for machines in regions.filter_map(|region| region.get_mut("machines")?.as_array_mut()) {
@@ -78,19 +80,19 @@ fn mentions(value: &Value, name: &str) -> bool {
     let is_of_name = |letter: char| letter.is_alphanumeric() || letter == '_';
     match value {
         Value::String(text) => text.split(|letter| !is_of_name(letter)).any(|word| word == name) || text == name,
-        // In a list with others it can go alone.
+        // If the list contains other names, this name can be removed without removing the whole table.
         Value::Array(items) => items.len() == 1 && items.iter().any(|item| mentions(item, name)),
         Value::Table(table) => table.values().any(|value| mentions(value, name)),
         _ => false,
     }
 }
 
-/// Each value that can be left out.
+/// Returns drafts that each omit one value.
 pub(super) fn without_values(draft: &Draft) -> Vec<Draft> {
     variations(&Value::Table(draft.0.clone()), true, &|_| Vec::new()).into_iter().filter_map(draft_of).collect()
 }
 
-/// Each value that can be simpler: round times, small numbers.
+/// Returns drafts that each round one time or reduce one number.
 pub(super) fn with_simpler_values(draft: &Draft) -> Vec<Draft> {
     variations(&Value::Table(draft.0.clone()), false, &simpler).into_iter().filter_map(draft_of).collect()
 }
@@ -99,13 +101,14 @@ fn draft_of(value: Value) -> Option<Draft> {
     if let Value::Table(table) = value { Some(Draft(table)) } else { None }
 }
 
-/// The same value with one change at any depth.
+/// Returns copies of `value` that each contain one change at some nesting level.
 fn variations(value: &Value, removes: bool, simpler: &dyn Fn(&Value) -> Vec<Value>) -> Vec<Value> {
     let mut all = Vec::new();
     match value {
         Value::Table(table) => {
             for (key, inner) in table {
-                // A run without luck is easier to understand than one with the luck of an unwritten seed.
+                // Keep the seed and the randomness mode. Removing them would only restore the defaults, which makes the run no
+                // easier to understand.
                 let is_kept = ["seed", "name", "randomness", "luck"].contains(&key.as_str());
                 if removes && !is_kept {
                     let rest: Table =
@@ -162,7 +165,7 @@ fn simpler(value: &Value) -> Vec<Value> {
     }
 }
 
-/// Runs that end sooner, the shortest first. What would begin later is not in them.
+/// Returns drafts that end sooner, shortest first. Faults and admin commands that would start after the new end are removed.
 pub(super) fn sooner(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     let parts = [1, 2, 4, 6, 8, 9].map(|tenths| Duration(duration.0 * tenths / 10));
@@ -209,10 +212,11 @@ fn ends_at(draft: &Draft, end: Duration) -> Draft {
     sooner
 }
 
-/// How far faults are moved, in µs, the shortest way first.
+/// The amounts by which faults are moved, in microseconds, smallest first.
 const MOVES: [i64; 12] = [1_000, -1_000, 5_000, -5_000, 20_000, -20_000, 50_000, -50_000, 100_000, -100_000, 200_000, -200_000];
 
-/// One fault strikes a little earlier or later. Without luck all is a little earlier or later than with it.
+/// Returns drafts in which one fault fires slightly earlier or later. Disabling randomness shifts the timing of the run, and moving
+/// a fault can compensate for the shift.
 pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
     let moves = MOVES.into_iter().flat_map(|by| (0..draft.count("faults")).map(move |fault| (fault, by)));
     let moved = moves.filter_map(|(fault, by)| {
@@ -225,7 +229,7 @@ pub(super) fn with_moved_fault(draft: &Draft) -> Vec<Draft> {
     moved.collect()
 }
 
-/// Everything happens earlier, the earliest first: a run has heartbeats and fetches while it waits.
+/// Returns drafts in which everything happens earlier, largest shift first. Removing idle time saves heartbeat and fetch events.
 pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
     let Some(duration) = time_of(&draft.0, "duration") else { return Vec::new() };
     let parts = [8, 6, 5, 4, 3, 2, 1].map(|tenths| duration.0 * tenths / 10 / 100_000 * 100_000);
@@ -237,7 +241,8 @@ pub(super) fn earlier(draft: &Draft) -> Vec<Draft> {
     shifted.collect()
 }
 
-/// What happens after a pause happens sooner after it, the longest pause first: a cluster at rest has heartbeats and fetches, too.
+/// Returns drafts that each shorten one gap between scheduled actions, longest gap first. Even an idle cluster generates heartbeat
+/// and fetch events.
 pub(super) fn closer(draft: &Draft) -> Vec<Draft> {
     let tables = ["faults", "admin"].into_iter().filter_map(|list| draft.0.get(list)?.as_array()).flatten();
     let mut times: Vec<Duration> = tables.filter_map(|table| time_of(table.as_table()?, "at")).collect();
@@ -256,14 +261,14 @@ pub(super) fn closer(draft: &Draft) -> Vec<Draft> {
     shorter.collect()
 }
 
-/// The keys of points in time. All other times are lengths.
+/// The keys whose values are points in time. All other time values are durations.
 const POINTS: [&str; 6] = ["at", "from", "until", "start", "stop", "duration"];
 
 fn shift(table: &mut Table, by: Duration) {
     shift_after(table, Duration::ZERO, by);
 }
 
-/// All points in time after `from` are earlier, but not before it.
+/// Moves every point in time after `from` earlier by `by`, but never to before `from`.
 fn shift_after(table: &mut Table, from: Duration, by: Duration) {
     for (key, value) in table.iter_mut() {
         match value {
@@ -279,7 +284,7 @@ fn shift_after(table: &mut Table, from: Duration, by: Duration) {
     }
 }
 
-/// One length or point in time is half of what it was.
+/// Returns drafts that each halve one duration or point in time.
 pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
     let half = |value: &Value| {
         let time = value.as_str().and_then(|text| read_time(text).ok()).filter(|time| time.0 >= 20_000);
@@ -288,7 +293,7 @@ pub(super) fn with_half_times(draft: &Draft) -> Vec<Draft> {
     variations(&Value::Table(draft.0.clone()), false, &half).into_iter().filter_map(draft_of).collect()
 }
 
-/// The draft, and the same with so many other seeds.
+/// Returns the draft, followed by `count` copies with different seeds.
 pub(super) fn with_other_seeds(draft: Draft, count: usize) -> impl Iterator<Item = Draft> {
     let others = (1..=count).map({
         let draft = draft.clone();

@@ -1,13 +1,16 @@
-//! Makes a failing run small: fewer faults, clients, topics and settings, round times, and no luck that does not matter.
+//! Shrinks a failing scenario to a small example that fails in the same way.
 //!
-//! | to understand | read |
+//! The search removes faults, clients, topics and settings, rounds times, and disables any randomness that the failure does not
+//! need.
+//!
+//! Invariant: a draft is kept only after it has been run and has failed in the same way as the original.
+//!
+//! | module | purpose |
 //! |---|---|
-//! | a scenario as a table, and its text | `draft` |
-//! | random faults as scripted ones | `scripted` |
-//! | what is tried | `edits` |
-//! | scenarios that fail a test of the user's | `own` |
-//!
-//! Invariant: each draft that is kept has run, and has failed in the same way.
+//! | `draft` | represents a scenario as an editable TOML table |
+//! | `scripted` | converts random faults into scripted faults |
+//! | `edits` | generates the candidate changes |
+//! | `own` | shrinks scenarios that fail a custom test |
 
 mod draft;
 mod edits;
@@ -32,63 +35,64 @@ use crate::scenario::Scenario;
 use crate::sim::world::World;
 use crate::time::Duration;
 
-/// How often all changes are tried again, since one may make room for another.
+/// The maximum number of passes over all edits. One successful edit can make another edit possible.
 const ROUNDS: usize = 5;
-/// More choices than this tell nobody anything: then the seed stays.
+/// The maximum number of pinned choices in the result. If more are needed, the result keeps its seed instead, because a long list
+/// explains nothing.
 const PINS_MAX: usize = 8;
-/// A fault that matters by luck alone may be missing with other luck.
+/// The number of alternative seeds to try for each edit. A fault that matters only by chance may be unnecessary with another seed.
 const OTHER_SEEDS: usize = 12;
-/// The search ends when its runs have had so many events together: half a minute on two fast cores.
+/// The total number of events that the search may simulate, which takes about 30 seconds on two fast cores.
 const BUDGET: u64 = 40_000_000;
-/// A run with more turns for each event does nothing but wait.
+/// The maximum number of simulator inputs per allowed event. A run that exceeds this ratio is only waiting and is abandoned.
 const TURNS_PER_EVENT: u64 = 50;
 
-/// What the small run must still show.
+/// The behavior that the shrunk scenario must still reproduce.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// A check of this name is violated, and by the same kind of witness.
+    /// The named check is violated, with the same [`ViolationKind`](crate::check::ViolationKind) as in the original run.
     Violated(String),
-    /// Records are stored or read again.
+    /// Records are stored or consumed more than once.
     Twice,
-    /// A client gets nothing done for so long.
+    /// A client makes no progress for at least this long.
     Waited(Duration),
 }
 
 impl Goal {
-    /// An acknowledged record is lost, whether the settings promise to keep it or not.
+    /// Returns the goal of losing an acknowledged record, whether or not the configuration guarantees durability.
     #[must_use]
     pub fn lost() -> Self {
         Self::Violated("any-ack-durable".to_owned())
     }
 }
 
-/// The size of the smallest run so far.
+/// The size of the smallest run found so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Size {
     pub events: u64,
     pub faults: usize,
-    /// Producers and consumers.
+    /// The number of producers and consumers.
     pub clients: usize,
-    /// The runs that it took.
+    /// The number of runs that the search has tried.
     pub runs: u64,
 }
 
-/// A small scenario that fails like a large one.
+/// The result of shrinking a scenario.
 #[derive(Clone, Debug)]
 pub struct Shrunk {
-    /// With a name, a story and the expected result. Its seed is in it.
+    /// The shrunk scenario, including its name, description, seed and expected result.
     pub scenario: Scenario,
-    /// The events of the run that was given.
+    /// The number of events in the original run.
     pub before: u64,
     pub size: Size,
 }
 
-/// Why nothing can be made small.
+/// The reason why a scenario could not be shrunk.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ShrinkError {
-    /// The run does not show it. `shows` are the checks that it violates.
+    /// The run does not reproduce the goal. `shows` lists the checks that the run does violate.
     NotShown { seed: u64, shows: Vec<&'static str> },
-    /// The text of the scenario is not all of it, so that no text repeats the run.
+    /// Parts of the scenario cannot be expressed as text, so no scenario file can reproduce the run.
     NotInText,
 }
 
@@ -96,8 +100,12 @@ impl fmt::Display for ShrinkError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::NotShown { seed, shows } if shows.is_empty() => write!(f, "seed {seed:#x} violates no check"),
-            Self::NotShown { seed, shows } => write!(f, "seed {seed:#x} does not show that; it violates {}", shows.join(", ")),
-            Self::NotInText => write!(f, "this scenario has parts that are not in its text, so no file repeats its run"),
+            Self::NotShown { seed, shows } => {
+                write!(f, "seed {seed:#x} does not reproduce the requested failure; it violates {}", shows.join(", "))
+            }
+            Self::NotInText => {
+                write!(f, "parts of this scenario cannot be written as TOML, so no scenario file can reproduce the run")
+            }
         }
     }
 }
@@ -105,11 +113,11 @@ impl fmt::Display for ShrinkError {
 impl std::error::Error for ShrinkError {}
 
 impl Failure {
-    /// The smallest scenario that is found to fail like this. `scenario` is the one that was run.
+    /// Searches for the smallest scenario that reproduces this failure. `scenario` must be the scenario that produced the failure.
     ///
     /// # Errors
     ///
-    /// The run does not fail like this, or its text is not all of the scenario.
+    /// Returns an error if the run does not reproduce the failure or if the scenario cannot be expressed as text.
     pub fn shrink(&self, scenario: &Scenario) -> Result<Shrunk, ShrinkError> {
         if self.check == COUNTS {
             return Err(ShrinkError::NotShown { seed: self.seed, shows: Vec::new() });
@@ -118,18 +126,21 @@ impl Failure {
     }
 }
 
-/// Makes the run of a seed small. `progress` hears of each smaller one, and may end the search: then the best so far is the result.
+/// Shrinks the run of `scenario` with `seed` while preserving `goal`.
+///
+/// `progress` is called whenever a smaller run is found. If `progress` returns `ControlFlow::Break`, the search stops and returns
+/// the best result so far.
 ///
 /// # Errors
 ///
-/// The run does not show the goal, or its text is not all of the scenario.
+/// Returns an error if the run does not reproduce the goal or if the scenario cannot be expressed as text.
 pub fn shrink(
     scenario: &Scenario,
     seed: u64,
     goal: &Goal,
     progress: &mut dyn FnMut(&Size) -> ControlFlow<()>,
 ) -> Result<Shrunk, ShrinkError> {
-    let given = run(scenario, seed, goal, u64::MAX).expect("nothing is beyond this limit");
+    let given = run(scenario, seed, goal, u64::MAX).expect("no run can exceed u64::MAX events");
     let Some(witness) = shown(&given, goal) else {
         let shows = given.checks.iter().filter(|check| check.status == Status::Violated).map(|check| check.name);
         return Err(ShrinkError::NotShown { seed, shows: shows.collect() });
@@ -156,7 +167,7 @@ pub fn shrink(
     Ok(search.finish(before))
 }
 
-/// What the goal needs to know of a run.
+/// The results of a run that are needed to evaluate a goal.
 struct Ran {
     checks: Vec<CheckResult>,
     events: u64,
@@ -164,7 +175,7 @@ struct Ran {
     account: Option<Account>,
 }
 
-/// Runs a scenario on this thread. `None`: it has more events than `limit`, so it is no smaller run.
+/// Runs a scenario on the current thread. Returns `None` if the run exceeds `limit` events and is therefore not an improvement.
 fn run(scenario: &Scenario, seed: u64, goal: &Goal, limit: u64) -> Option<Ran> {
     let mut checks = Checks::new(scenario.drawn(seed).promises());
     if !matches!(goal, Goal::Violated(_)) {
@@ -191,7 +202,7 @@ fn run(scenario: &Scenario, seed: u64, goal: &Goal, limit: u64) -> Option<Ran> {
     is_within(&world).then(|| Ran { checks: checks.finish(), events: u64::from(world.next_step().0), stored_again, account })
 }
 
-/// The kind of witness, if the run shows the goal.
+/// Returns the kind of violation if the run reproduces the goal. Goals other than a violation use an empty string as their kind.
 fn shown(ran: &Ran, goal: &Goal) -> Option<String> {
     match goal {
         Goal::Violated(name) => ran
@@ -212,16 +223,16 @@ fn shown(ran: &Ran, goal: &Goal) -> Option<String> {
 
 struct Search<'a> {
     goal: &'a Goal,
-    /// Judges the runs instead of the goal.
+    /// A custom test that evaluates the runs in place of `goal`.
     test: Option<&'a Test<'a>>,
     witness: String,
     best: Draft,
     events: u64,
     runs: u64,
-    /// The events of all runs.
+    /// The total number of events simulated so far.
     spent: u64,
     may_grow: bool,
-    /// With how many other seeds each change is tried.
+    /// The number of alternative seeds to try for each edit.
     other_seeds: usize,
     is_stopped: bool,
     progress: &'a mut dyn FnMut(&Size) -> ControlFlow<()>,
@@ -235,7 +246,7 @@ impl Search<'_> {
             let former = self.best.clone();
             self.remove();
             if self.events > given / 4 {
-                // What fails by luck alone fails without most of its clients, but with other luck.
+                // A failure that depends on chance can usually occur with fewer clients, but only with a different seed.
                 self.other_seeds = OTHER_SEEDS / 4;
                 self.remove();
                 self.other_seeds = 0;
@@ -245,7 +256,7 @@ impl Search<'_> {
                 break;
             }
         }
-        // Small runs are cheap, so each is tried with other luck, too.
+        // The remaining runs are small and cheap, so try each edit with more seeds.
         self.other_seeds = OTHER_SEEDS;
         self.remove();
         self.sweep(&edits::without_values);
@@ -256,7 +267,7 @@ impl Search<'_> {
     fn remove(&mut self) {
         self.keep_first(&edits::sooner(&self.best));
         for list in edits::LISTS {
-            // Halves first: most of a storm has nothing to do with its end.
+            // Remove large chunks first, because most of a chaos scenario is irrelevant to the failure.
             self.sweep_halves(list, &edits::without_neighbours);
             if ["producers", "consumers"].contains(&list) {
                 self.sweep_halves(list, &edits::with_silent_neighbours);
@@ -266,7 +277,7 @@ impl Search<'_> {
         self.shorten();
     }
 
-    /// Changes half of a list, then quarters, down to single elements.
+    /// Applies an edit to the whole list, then to halves, quarters and so on down to single elements.
     fn sweep_halves(&mut self, list: &str, change: &dyn Fn(&Draft, &str, usize) -> Vec<Draft>) {
         let mut size = self.best.count(list);
         while size > 0 {
@@ -275,7 +286,7 @@ impl Search<'_> {
         }
     }
 
-    /// Changes that only count if they save events.
+    /// Tries the edits that are worthwhile only if they reduce the number of events.
     fn shorten(&mut self) {
         self.may_grow = false;
         while !self.is_stopped && self.keep_first(&edits::earlier(&self.best)) {}
@@ -289,7 +300,8 @@ impl Search<'_> {
         self.sweep(&edits::with_simpler_values);
     }
 
-    /// Tries all changes of one kind in turn. After one that is kept the next stands in its place.
+    /// Tries every edit of one kind in order. After an edit is kept, the sweep resumes at the same index in the new list of
+    /// candidates.
     fn sweep(&mut self, changes: &dyn Fn(&Draft) -> Vec<Draft>) {
         let mut done = 0;
         while !self.is_stopped {
@@ -321,14 +333,15 @@ impl Search<'_> {
         Size { events: self.events, faults: self.best.count("faults"), clients, runs: self.runs }
     }
 
-    /// The first draft that fails in the same way and is no longer, with its place and its events. On all cores.
+    /// Runs the candidates on all cores and returns the first candidate that fails in the same way within the event limit, together
+    /// with its index and event count.
     fn first(&mut self, changed: &[Draft]) -> Option<(usize, Draft, u64)> {
-        // What is simpler may cost a few events more.
+        // A simpler scenario may have up to 5% more events.
         let twentieth = self.events / 20;
         let limit = if self.may_grow { self.events.saturating_add(twentieth) } else { self.events - twentieth };
         let (goal, test, witness, best) = (self.goal, self.test, &self.witness, &self.best);
         let is_first = self.events == u64::MAX;
-        // Its events if it fails, and what it costs to know.
+        // Returns the candidate's event count if it fails, and the number of events spent on running it.
         let one = |index: u64| {
             let draft = usize::try_from(index).ok().and_then(|index| changed.get(index)).filter(|draft| is_first || *draft != best);
             let Some(scenario) = draft.and_then(Draft::read) else { return (None, 0) };
@@ -346,7 +359,8 @@ impl Search<'_> {
             results.insert(index, (events, cost));
             if events.is_some() || spent > BUDGET { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         });
-        // How many runs were on their way beside the first that fails depends on the machine. They do not count, so that the result does not.
+        // The number of later runs that were in progress depends on the machine. Ignore those runs so that the result is
+        // deterministic.
         let mut found = None;
         for (index, (events, cost)) in results {
             self.runs += u64::from(cost > 0);
@@ -362,7 +376,7 @@ impl Search<'_> {
         Some((index, changed.get(index)?.clone(), events))
     }
 
-    /// Writes the random faults of the run as scripted ones.
+    /// Replaces the run's random faults with equivalent scripted faults.
     fn script_faults(&mut self) {
         let Some(scenario) = self.best.read().filter(|scenario| scenario.chaos.is_some()) else { return };
         let seen = Seen::of(&scenario);
@@ -378,7 +392,7 @@ impl Search<'_> {
         }
         let is_crash_point = |pin: &&Pin| pin.kind == ChoiceKind::CrashPoint;
         add_choices(&mut draft, &scenario, seen.choices.iter().filter(is_crash_point));
-        // A fault that would last beyond the end of the run, or that no file can have, is left out.
+        // Drop any fault that would outlast the run or that a scenario file cannot express.
         let mut last = draft.count("faults");
         while draft.read().is_none() && last > 0 {
             last -= 1;
@@ -390,7 +404,8 @@ impl Search<'_> {
         self.keep_first(&[draft]);
     }
 
-    /// A run without luck is easier to understand. The choices that matter are written down, if they are few.
+    /// Tries to disable randomness, which makes the run easier to understand. If the failure depends on a few random choices, those
+    /// choices are pinned.
     fn leave_luck_out(&mut self) {
         let with_luck = (self.best.clone(), self.events);
         let mut without = self.best.clone();
@@ -422,18 +437,18 @@ impl Search<'_> {
     fn finish(self, before: u64) -> Shrunk {
         let size = self.size();
         let mut draft = self.best;
-        let scenario = draft.read().expect("it has run");
-        let ran = run(&scenario, scenario.seed, self.goal, u64::MAX).expect("nothing is beyond this limit");
+        let scenario = draft.read().expect("the best draft has already been parsed and run");
+        let ran = run(&scenario, scenario.seed, self.goal, u64::MAX).expect("no run can exceed u64::MAX events");
         let story = match self.goal {
             Goal::Violated(name) => ran.checks.iter().find(|check| check.name == name).map(|check| check.detail.clone()),
-            Goal::Twice => Some("Records are stored or read again.".to_owned()),
+            Goal::Twice => Some("Records are stored or consumed more than once.".to_owned()),
             Goal::Waited(_) => ran.account.as_ref().and_then(Account::longest_wait).map(|(_, detail)| detail),
         };
         let violated = ran.checks.iter().filter(|check| check.status == Status::Violated && check.decides);
         let violated: Vec<Value> = violated.map(|check| Value::String(check.name.to_owned())).collect();
         let title = match self.goal {
             Goal::Violated(name) => name.clone(),
-            Goal::Twice => "twice".to_owned(),
+            Goal::Twice => "duplicates".to_owned(),
             Goal::Waited(_) => "a-long-wait".to_owned(),
         };
         draft.0.insert("name".to_owned(), Value::String(title));
@@ -456,7 +471,7 @@ fn add_choices<'a>(draft: &mut Draft, scenario: &Scenario, pins: impl Iterator<I
     }
 }
 
-/// What luck has done in a run.
+/// The random faults and choices that occurred in a run.
 struct Seen {
     faults: Vec<crate::scenario::FaultSpec>,
     choices: Vec<Pin>,

@@ -1,6 +1,7 @@
-//! Makes a scenario small that fails a test of the user's: a check of their own, or a service.
+//! Shrinks a scenario that fails a custom test, such as a custom check or a service test.
 //!
-//! The changes and their order are those of [`shrink`](super::shrink). Only who runs a draft and judges it is the caller.
+//! The search tries the same edits in the same order as [`shrink`](super::shrink), but the caller runs and evaluates each
+//! candidate.
 
 use std::ops::ControlFlow;
 
@@ -10,23 +11,24 @@ use super::draft::Draft;
 use super::{BUDGET, Goal, Search, ShrinkError, Shrunk};
 use crate::scenario::Scenario;
 
-/// What a test has found in one run.
+/// The result of applying a custom test to one run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Tested {
-    /// The kind of its failure, without names and numbers, which differ in a smaller run. `None`: it has passed.
+    /// An identifier for the kind of failure, or `None` if the test passed. The identifier must not contain names or numbers that
+    /// can change in a smaller run.
     pub kind: Option<String>,
-    /// The failure in a sentence.
+    /// A one-sentence description of the failure.
     pub detail: String,
     pub events: u64,
 }
 
-/// Runs a scenario with the seed that it has, and judges the run.
+/// A function that runs a scenario with the scenario's own seed and evaluates the run.
 pub type Test<'a> = dyn Fn(&Scenario) -> Tested + Sync + 'a;
 
-/// Makes the run of a seed small that fails a test. The result fails with the same kind of failure.
+/// Shrinks a run that fails `test`. The shrunk scenario has the same kind of failure as the original.
 ///
-/// `events_max`: the search ends when its runs have had so many events together. A limit in seconds would give another result on another
-/// machine.
+/// The search stops after it has simulated `events_max` events in total. The budget is measured in events because a time limit
+/// would give different results on different machines.
 ///
 /// ```
 /// use tribunal::trial::shrink::{Tested, shrink_by};
@@ -39,7 +41,7 @@ pub type Test<'a> = dyn Fn(&Scenario) -> Tested + Sync + 'a;
 ///     .fault(|fault| fault.at(Duration::from_secs(5)).pause("p1").resume_after(Duration::from_secs(1)))
 ///     .build()?;
 ///
-/// // A test that does not like elections.
+/// // This test fails if any leader election occurs.
 /// let test = |scenario: &Scenario| {
 ///     let outcome = tribunal::run(scenario, scenario.seed);
 ///     let is_elected = outcome.counts.elections > 0;
@@ -57,10 +59,10 @@ pub type Test<'a> = dyn Fn(&Scenario) -> Tested + Sync + 'a;
 ///
 /// # Errors
 ///
-/// The run passes the test, or its text is not all of the scenario.
+/// Returns an error if the run passes the test or if the scenario cannot be expressed as text.
 pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_>) -> Result<Shrunk, ShrinkError> {
     let mut draft = Draft::of(scenario, seed).ok_or(ShrinkError::NotInText)?;
-    // A draft is without its services and its expectation, which do not change a run that Tribunal judges alone. They do change this one.
+    // A draft normally omits the services and the expectation, but a custom test depends on both, so restore them.
     let given: Table = scenario.text.parse().map_err(|_| ShrinkError::NotInText)?;
     draft.0.extend(given.into_iter().filter(|(key, _)| key == "services" || key == "expect"));
     let given = test(&draft.read().ok_or(ShrinkError::NotInText)?);
@@ -82,9 +84,9 @@ pub fn shrink_by(scenario: &Scenario, seed: u64, events_max: u64, test: &Test<'_
     search.go();
     let size = search.size();
     let mut draft = search.best;
-    let scenario = draft.read().expect("it has run");
+    let scenario = draft.read().expect("the best draft has already been parsed and run");
     draft.0.insert("story".to_owned(), Value::String(test(&scenario).detail));
-    // A story has limits that a failure need not keep.
+    // The failure message may exceed the limits for a scenario description. In that case, keep the scenario without a description.
     let scenario = draft.read().unwrap_or(scenario);
     Ok(Shrunk { scenario, before: given.events, size })
 }

@@ -1,4 +1,4 @@
-//! Random faults as tables of a scenario, so that each can be removed, moved and read.
+//! Converts random faults into scenario tables, so that shrinking can remove or move each fault and users can read it.
 
 use toml::{Table, Value};
 
@@ -9,13 +9,13 @@ use crate::protocol::Request;
 use crate::scenario::{FaultAction, FaultSpec, Target, When, disk_fault_word, time_text};
 use crate::time::{Duration, Instant};
 
-/// Parts per million in a percent.
+/// One percent, in parts per million.
 const PERCENT: u32 = 10_000;
 
-/// A random fault in the place that it has in a scenario.
+/// A random fault, converted to the scenario table that describes it.
 pub(super) enum Scripted {
     Fault(Table),
-    /// An order to the cluster.
+    /// An `[[admin]]` command.
     Admin(Table),
 }
 
@@ -36,7 +36,7 @@ fn side(targets: &[Target], name: &dyn Fn(ProcessId) -> String) -> Value {
     if names.len() == 1 { names.remove(0) } else { Value::Array(names) }
 }
 
-/// `None`: it has no such form.
+/// Converts a fault to a scenario table. Returns `None` if the scenario format cannot express the fault.
 pub(super) fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) -> Option<Scripted> {
     let When::At(at) = fault.when else { return None };
     let at = text(time_text(at.since(Instant::ZERO)));
@@ -112,7 +112,7 @@ pub(super) fn scripted(fault: &FaultSpec, name: &dyn Fn(ProcessId) -> String) ->
     Some(Scripted::Fault(fields))
 }
 
-/// An order of the administrator, as in `[[admin]]`.
+/// Returns the `[[admin]]` command that sends `request`.
 fn order(request: &Request, name: &dyn Fn(ProcessId) -> String) -> Option<String> {
     Some(match request {
         Request::ElectLeaders(_) => "elect-preferred all".to_owned(),

@@ -1,7 +1,9 @@
-//! The results of many runs as JSON: one object (`--json`), or a file of lines that can be joined with others (`--results`).
+//! Serializes the results of many runs, either as one JSON object (`--json`) or as a JSON Lines file that can be merged
+//! (`--results`).
 //!
-//! A file begins with what was searched. Each further line has the results of the runs since the one before, so that a search which is
-//! killed loses a second of its work, and files of any number of machines can be joined by adding their lines.
+//! The first line of a results file describes the search. Each later line holds the results of the runs since the previous line. A
+//! killed search therefore loses only about one second of work, and files from any number of machines can be merged by summing
+//! their lines.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -14,20 +16,21 @@ use tribunal::trial::batch::{Batch, COUNTS, Failure, FailureKind, Loss, Repeats,
 use super::report::Repeat;
 use crate::commands::json::of_counts;
 
-/// The first line of a file: what was searched.
+/// The first line of a results file, which describes the search.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
     /// The scenario's name.
     pub(crate) explore: String,
-    /// The version of the program: another one may have other runs for the same seeds.
+    /// The Tribunal version. Different versions may produce different runs for the same seed.
     pub(crate) version: String,
-    /// The scenario as the user gave it, the arguments behind the seed, and its whole text.
+    /// The scenario name or path that the user passed. The next two fields hold the arguments that follow the seed and the
+    /// scenario's full text.
     pub(crate) scenario: String,
     pub(crate) arguments: String,
     pub(crate) text: String,
-    /// The first seed, and the one behind the last; nothing if the search has no end of its own.
+    /// The half-open range of seeds, or `None` if the search can stop early.
     pub(crate) seeds: Option<[u64; 2]>,
-    /// The share of the seeds: its number from 0, and how many there are.
+    /// The zero-based shard index and the total number of shards.
     pub(crate) shard: [u64; 2],
 }
 
@@ -36,7 +39,7 @@ impl Head {
         Repeat { scenario: self.scenario.clone(), arguments: self.arguments.clone() }
     }
 
-    /// Whether two files are about the same runs. The path of the scenario may differ.
+    /// Returns whether two files belong to the same search. The scenario paths may differ.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
         (&self.explore, &self.version, &self.arguments, &self.text)
             == (&other.explore, &other.version, &other.arguments, &other.text)
@@ -47,7 +50,7 @@ pub(crate) fn of_failure(failure: &Failure, repeat: &Repeat) -> Value {
     json!({ "seed": failure.seed, "check": failure.check, "detail": failure.detail, "command": repeat.command(failure.seed) })
 }
 
-/// All but the failures, and with more entries.
+/// Converts a batch to a JSON object and adds the entries in `more`. The batch's failures are not included.
 pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&str, Value); N]) -> Value {
     let losses = batch.losses.iter().map(
         |loss| json!({ "seed": loss.seed, "records": loss.records, "detail": loss.detail, "command": repeat.command(loss.seed) }),
@@ -68,7 +71,7 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
         "spared_disks": batch.spared.disks,
         "known_faults": known.collect::<Vec<_>>(),
         "coverage": coverage(|mark| mark.label),
-        // The same numbers under the former names of the coverage points.
+        // This key repeats the coverage numbers under the former names of the coverage points.
         "marks": coverage(|mark| mark.name),
         "events": batch.events,
         "turns": batch.turns,
@@ -80,7 +83,7 @@ pub(crate) fn of_batch<const N: usize>(batch: &Batch, repeat: &Repeat, more: [(&
     object
 }
 
-/// A line with the results of some runs.
+/// Serializes a batch as one line of a results file.
 pub(crate) fn line_of(batch: &Batch) -> String {
     let some_counts: Map<_, _> =
         batch.counts.iter().filter(|(_, count)| *count > 0).map(|(name, count)| (name.to_owned(), json!(count))).collect();
@@ -140,7 +143,7 @@ impl From<StoredKind> for FailureKind {
     }
 }
 
-/// A line as it is read. What is empty is not written.
+/// A parsed line of a results file. Empty lists are omitted from the file.
 #[derive(Deserialize)]
 struct Line {
     seeds: Vec<u64>,
@@ -169,7 +172,7 @@ struct Line {
     counts: std::collections::BTreeMap<String, u64>,
 }
 
-/// Reads what [`line_of`] writes.
+/// Parses a line written by [`line_of`].
 pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     let line: Line = serde_json::from_str(text).map_err(|error| error.to_string())?;
     let mut batch = Batch { done: line.seeds.iter().copied().collect(), ..Batch::default() };
@@ -177,7 +180,7 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     let mut kinds = line.failure_kinds.into_iter();
     for (seed, check, detail, events) in line.failures {
         let names = CLAIMS.iter().map(|claim| claim.name).chain([COUNTS]);
-        let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("there is no check `{check}`"))?;
+        let check = names.into_iter().find(|name| *name == check).ok_or_else(|| format!("unknown check `{check}`"))?;
         let failure = Failure { seed, check, detail };
         match kinds.next().flatten() {
             Some(kind) => batch.add_failure(failure, kind.into()),
@@ -192,18 +195,18 @@ pub(crate) fn read_line(text: &str) -> Result<Batch, String> {
     batch.refusing = line.refusing;
     for (story, first, runs) in line.known {
         let fault = KafkaFault::ALL.iter().find(|fault| fault.story() == story);
-        batch.known.insert(*fault.ok_or_else(|| format!("there is no known fault `{story}`"))?, (first, runs));
+        batch.known.insert(*fault.ok_or_else(|| format!("unknown Kafka bug `{story}`"))?, (first, runs));
     }
     let (disks, runs, first) = line.spared;
     batch.spared = Spared { disks, runs, first };
     for (name, first, runs) in line.marks {
         let mark = MARKS.iter().find(|mark| mark.name == name);
-        batch.marks.insert(mark.ok_or_else(|| format!("there is no mark `{name}`"))?, (first, runs));
+        batch.marks.insert(mark.ok_or_else(|| format!("unknown coverage point `{name}`"))?, (first, runs));
     }
     (batch.events, batch.turns) = (line.events, line.turns);
     batch.counts = Counts::default();
     for (name, count) in line.counts {
-        *batch.counts.by_name_mut(&name).ok_or_else(|| format!("there is no count `{name}`"))? = count;
+        *batch.counts.by_name_mut(&name).ok_or_else(|| format!("unknown counter `{name}`"))? = count;
     }
     Ok(batch)
 }
