@@ -1,23 +1,23 @@
-//! The pages of the book, so that `tribunal book 06-lost-ack` works in any directory.
+//! Embeds the book's pages, so that `tribunal book 06-lost-ack` works in any directory.
 
 pub use tribunal_kafka::SOURCES;
 
-// The list: the build makes it from the table of contents.
+// The build script generates the list of pages from the table of contents.
 include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
 /// The table of contents, in Markdown.
 const SUMMARY: &str = include_str!("../book/src/SUMMARY.md");
 
-/// An entry of the table of contents.
+/// An entry in the table of contents.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Entry {
-    /// The heading of a part.
+    /// The heading of one part of the book.
     Part(&'static str),
-    /// A page: its name, as in [`PAGES`], and its title.
+    /// A page's name in [`PAGES`], followed by its title.
     Page(&'static str, &'static str),
 }
 
-/// The table of contents.
+/// Returns the entries in the table of contents.
 pub fn contents() -> impl Iterator<Item = Entry> {
     SUMMARY.lines().skip(1).filter_map(|line| match line.strip_prefix("# ") {
         Some(part) => Some(Entry::Part(part)),
@@ -28,17 +28,17 @@ pub fn contents() -> impl Iterator<Item = Entry> {
     })
 }
 
-/// A name that a page had before it was renamed or became a part of another one.
+/// A redirect for a page that was renamed or merged into another page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MovedPage {
     pub old: &'static str,
-    /// As in [`PAGES`].
+    /// The page's current name in [`PAGES`].
     pub new: &'static str,
-    /// The heading there, without `#`. `None`: the whole page.
+    /// The anchor of the target heading without the `#`, or `None` if the redirect points to the whole page.
     pub anchor: Option<&'static str>,
 }
 
-/// The old names of pages, from `book/src/moved.tsv`.
+/// Returns the redirects listed in `book/src/moved.tsv`.
 pub fn moved() -> impl Iterator<Item = MovedPage> {
     include_str!("../book/src/moved.tsv").lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
         let (old, target) = line.trim().split_once('\t')?;
@@ -47,21 +47,24 @@ pub fn moved() -> impl Iterator<Item = MovedPage> {
     })
 }
 
-/// Finds a page by `06-lost-ack`, `lost-ack`, `06` or `6`, a page of the museum by `r1-truncate-hw` or `r1`; also by a name that it had
-/// earlier. Returns its full name and text.
+/// Looks up a page and returns its full name and text.
+///
+/// A lesson can be named as `06-lost-ack`, `lost-ack`, `06` or `6`, and a museum page as `r1-truncate-hw` or `r1`. Former page
+/// names also work.
 #[must_use]
 pub fn page(name: &str) -> Option<(&'static str, &'static str)> {
     let (full, _) = place(name)?;
     PAGES.iter().copied().find(|(known, _)| *known == full)
 }
 
-/// The full name of the page that [`page`] finds, and for an old name the anchor of the heading that has its text now.
+/// Returns the full name of the page that [`page`] finds. If `name` is a former name, also returns the anchor of the section that
+/// replaced the old page.
 #[must_use]
 pub fn place(name: &str) -> Option<(&'static str, Option<&'static str>)> {
     let padded = format!("{name:0>2}");
     let name = if !name.is_empty() && name.bytes().all(|byte| byte.is_ascii_digit()) { &padded } else { name };
     let is_meant = |full: &str, how: fn(&str) -> Option<&str>| how(full) == Some(name);
-    // A whole name first: `08` is the first page with that number.
+    // Exact names take precedence. A number such as `08` selects the first page with that number.
     let ways: [fn(&str) -> Option<&str>; 4] = [
         |full| Some(full),
         |full| Some(short(full)),
@@ -74,7 +77,8 @@ pub fn place(name: &str) -> Option<(&'static str, Option<&'static str>)> {
     })
 }
 
-/// The name of a page as it is listed: `r1-truncate-hw`, and `museum` for the first page of that folder.
+/// Returns the name under which a page is listed, such as `r1-truncate-hw`. A directory's README is listed under the directory's
+/// name, such as `museum`.
 #[must_use]
 pub fn short(full: &str) -> &str {
     full.strip_suffix("/README").unwrap_or_else(|| full.rsplit('/').next().unwrap_or(full))

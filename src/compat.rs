@@ -1,6 +1,6 @@
-//! The paths and names that modules and functions had in earlier releases, kept for programs that use them. New code has no business here.
+//! Deprecated module paths and function names, kept so that existing programs still compile. Do not add new functionality here.
 
-/// What was once in [`crate::sim`].
+/// Modules that have moved out of [`crate::sim`].
 pub mod sim {
     macro_rules! moved {
         ($($old:ident => $new:path, $note:literal;)*) => {
@@ -21,8 +21,8 @@ pub mod sim {
     }
 }
 
-/// What [`crate::trial`] had instead of [`Trial`](crate::Trial).
-#[allow(deprecated, reason = "the old names use each other")]
+/// Functions in [`crate::trial`] that [`Trial`](crate::Trial) has replaced.
+#[allow(deprecated, reason = "the deprecated items refer to each other")]
 pub mod trial {
     use crate::check::CustomCheck;
     use crate::scenario::Scenario;
@@ -34,7 +34,7 @@ pub mod trial {
     pub struct TrialOptions {
         pub host: HostKind,
         pub seed: u64,
-        /// Whether the outcome has the events.
+        /// Whether the outcome includes the run's events.
         pub keep_trace: bool,
     }
 
@@ -57,7 +57,7 @@ pub mod trial {
     }
 }
 
-/// What [`crate::trial::batch`] had instead of [`Trial`](crate::Trial).
+/// Functions in [`crate::trial::batch`] that [`Trial`](crate::Trial) has replaced.
 pub mod batch {
     use std::collections::BTreeSet;
     use std::ops::{ControlFlow, Range};

@@ -1,15 +1,18 @@
-//! # Tribunal: a Kafka you can put on trial
+//! Tribunal is a deterministic simulator for testing Apache Kafka and the applications that use it.
 //!
-//! The broker, replication, controller and group logic of Kafka runs in a simulated world in which machines crash, networks split,
-//! clocks drift and disks fail. All random choices come from a seed, so a run can be repeated exactly. After a run the checks
-//! report which of Kafka's promises were tested, and which were broken.
+//! Tribunal runs a Rust implementation of Kafka's broker, replication, controller and consumer group logic in a simulation where
+//! processes crash, networks partition, clocks drift and disks fail. Every random choice comes from a seed, so any run can be
+//! reproduced exactly. After each run, checks report which of Kafka's guarantees were exercised and which were violated.
 //!
-//! ## A first test
+//! # Getting started
+//!
+//! A [`Scenario`] describes a cluster, its clients and the faults to inject. [`run`] simulates the scenario with one seed and returns
+//! an [`Outcome`], which contains the run's events and the result of every check.
 //!
 //! ```
 //! use tribunal::{ClientFact, Duration, Fact, Scenario, Status};
 //!
-//! // Three brokers, and a producer that waits for all in-sync replicas. The leader has a power failure.
+//! // A producer writes to three replicas with acks=all. After two seconds, the leader loses power.
 //! let scenario = Scenario::builder("orders")
 //!     .duration(Duration::from_secs(5))
 //!     .topic("orders", |topic| topic.replication_factor(3).config("min.insync.replicas", 2))
@@ -17,24 +20,36 @@
 //!     .fault(|fault| fault.at(Duration::from_secs(2)).power_off("leader(orders-0)").restart_after(Duration::from_secs(1)))
 //!     .build()?;
 //!
-//! // One seed. Every check has a name, and a violated one an explanation.
+//! // Run seed 7 and look up a check by name. If the check fails, the verdict explains why.
 //! let outcome = tribunal::run(&scenario, 7);
-//! let durable = outcome.check("acks-all-durable").expect("a check of this name");
+//! let durable = outcome.check("acks-all-durable").expect("this is a built-in check");
 //! assert_eq!(durable.status, Status::Ok, "{}", outcome.verdict(durable));
 //!
-//! // All events of the run.
+//! // Inspect the events of the run.
 //! let is_ack = |fact: &Fact| matches!(fact, Fact::Client(ClientFact::SendAcknowledged { .. }));
 //! assert!(outcome.events().iter().filter(|event| is_ack(&event.fact)).count() > 100);
 //!
-//! // Many seeds, on all cores.
+//! // Run 20 seeds in parallel.
 //! assert_eq!(tribunal::run_seeds(&scenario, 0..20).failures, []);
 //! # Ok::<(), tribunal::ScenarioError>(())
 //! ```
 //!
-//! ## A check of your own
+//! # Choosing an API
 //!
-//! A property of your application can be checked on the events. Here [proptest](https://docs.rs/proptest) draws the time at which a
-//! service crashes, and simplifies a case that fails:
+//! | to do this | use |
+//! |---|---|
+//! | run one seed and inspect its events | [`run`] |
+//! | run many seeds on all cores and collect the failures | [`run_seeds`] |
+//! | add a custom check, collect a client summary, select a host or shard the seeds | [`Trial`] |
+//! | test your async Rust service inside the simulation | the [`service`](mod@service) module (feature `service`) |
+//! | generate scenarios with proptest and shrink failures | the [`testing`] module (feature `testing`) |
+//! | test any Kafka client over real sockets | `Served` in the `tribunal-serve` crate |
+//!
+//! # Custom checks
+//!
+//! [`Outcome::check_events`] checks a property of your application against the events of a run. The next example verifies that no
+//! order is billed twice. It uses [proptest](https://docs.rs/proptest) to choose when the billing service crashes and to shrink any
+//! failing case.
 //!
 //! ```
 //! use std::collections::BTreeSet;
@@ -56,7 +71,7 @@
 //!     let mut billed = BTreeSet::new();
 //!     let result = outcome.check_events("billed-once", |event| match &event.fact {
 //!         Fact::Client(ClientFact::RecordProcessed { partition, offset, .. }) if !billed.insert((*partition, *offset)) => {
-//!             Err(format!("order {offset} is billed twice"))
+//!             Err(format!("the order at offset {offset} was billed twice"))
 //!         }
 //!         _ => Ok(()),
 //!     });
@@ -65,82 +80,84 @@
 //! });
 //! ```
 //!
-//! [`Trial::with_check`] runs a check over many seeds. It judges each run while it goes on, and sees more than the events: what is committed,
-//! and which replicas have it.
+//! To run a check with many seeds, implement [`CustomCheck`] and pass it to [`Trial::with_check`]. A `CustomCheck` observes each run
+//! as it happens. In addition to the events, it can see which records are committed and which replicas have them.
 //!
-//! ## Three ways to run
+//! # Testing your application
 //!
-//! | | |
-//! |---|---|
-//! | [`run`] | one seed, with all events |
-//! | [`run_seeds`] | many seeds on all cores, and their failures |
-//! | [`Trial`] | either with options: a check of your own, an account of each client, another host, a share of the seeds |
+//! There are two ways to run your own code against a simulated cluster:
 //!
-//! ## A cluster for real clients
+//! * **Inside the simulation.** The [`service`](mod@service) module runs an async Rust function as a simulated process, so its runs are
+//!   reproducible. The function's Kafka clients have the same API as the `rdkafka` crate. For a tutorial, run
+//!   `tribunal book your-service`.
+//! * **Over real sockets.** `tribunal_serve::Served` starts a cluster inside your test process that accepts connections from any Kafka
+//!   client. The test can crash, pause and partition the brokers, and then get a verdict on the clients' records. For a tutorial, run
+//!   `tribunal book test-your-app`.
 //!
-//! `tribunal_serve::Served` (crate `tribunal-serve`) is a cluster in the process of your test that any Kafka client reaches over
-//! sockets. The test crashes, cuts and pauses its brokers, and gets a verdict on the records of its clients. The page "Test your
-//! application" of the book has an example.
+//! # Feature flags
 //!
-//! ## A service of your own
-//!
-//! With the feature `service`, `tribunal::service` runs an async function with its Kafka clients in the simulated cluster. The clients
-//! have the API of the crate `rdkafka`. The page "Your service, a thousand times" of the book begins with an example.
-//!
-//! ## Property tests
-//!
-//! With the feature `testing`, `tribunal::testing` has proptest strategies for clusters, loads and faults, and an assertion that makes a
-//! failing run small and prints it as a scenario with its command. The page "Property tests" of the book finds a mistake with them.
-//!
-//! ## Next steps
-//!
-//! * `examples/` has two programs: `lost_records` finds a seed that loses a record, `own_check` a crash that makes a service
-//!   process an order twice.
-//! * [`ScenarioBuilder`] has the most important parts of a scenario. `book/src/scenario-format.md` describes all others by example.
-//!   [`Scenario::load`] reads a file, [`Scenario::embedded`] one of the scenarios in the program.
-//! * [`CLAIMS`] lists the checks, [`Fact`] the events.
-//! * [`sim::host::Session`] can stop a run at any time, fork it and continue; [`trace`] has views of the cluster, causes and
-//!   explanations.
-//! * The program `tribunal` (crate `tribunal-tui`) also runs the `text` of a scenario, and shows the run step by step.
-//!
-//! ## What is promised, and what is internal
-//!
-//! **Promised:** all that this page re-exports at the root, with its methods and fields; the examples above; `service`, `testing` and
-//! `Served`; and [`trial`], [`scenario`], [`check`], [`trace`], [`event`], [`history`] and [`sim::host`] as far as they run, judge and
-//! read. That keeps working in later releases: what moves keeps its old path, deprecated. New events, checks and fields are added, so
-//! match with `_` and `..`.
-//!
-//! **Internal:** the machines and the world ([`broker`], [`controller`], [`coordinator`], [`replica`], [`raft`], [`log`], [`client`],
-//! [`node`], [`context`], [`protocol`], [`sim::world`]). They are public to be read, and for the program, the exercises and the tests.
-//! They follow Apache Kafka, and change with it.
-//!
-//! ## The modules
-//!
-//! They stand in four crates, which this one re-exports. Cargo holds the order of the crates, `tests/runs/house.rs` that of the modules
-//! within them.
-//!
-//! | crate | modules | content |
+//! | feature | default | description |
 //! |---|---|---|
-//! | here | [`trial`] · [`live`] · [`guide`] | a run recorded, checked and judged; many seeds · a cluster that takes commands while it runs · moments of a run with questions |
-//! | | `service` | programs of your own in the simulated world (feature `service`) |
-//! | | `testing` | property tests: drawn scenarios, and an assertion that prints a small one (feature `testing`) |
-//! | | [`sim`] | the world: queue, network, clocks, disks, processes, faults, hosts |
-//! | | [`history`] | what clients were answered, as Jepsen's tests of Kafka write and judge it |
-//! | | [`scenario`] · [`book`] | what a run is made of: the model, the TOML reader, the builder · the pages of the book |
-//! | `src/checks` | [`check`] · [`marks`] | the checks · rare situations by name, and whether a run came into them |
-//! | | [`trace`] | recorded events, their text, views and causes |
-//! | `src/kafka` | [`node`] · [`broker`] | one server process · the requests of a broker, its life cycle and its fetchers |
-//! | | [`controller`] · [`coordinator`] | cluster metadata: registrations, leaders, ISRs · consumer groups, their offsets, transactions |
-//! | | [`replica`] · [`raft`] | the replica of one partition · the metadata quorum |
-//! | | [`log`] · [`client`] | segments and indexes · producer, consumer, admin client |
-//! | `src/model` | [`context`] · [`event`] | the interface between a state machine and its world · all kinds of events |
-//! | | [`ids`] [`time`] [`files`] [`error`] [`choice`] [`config`] [`pattern`] [`record`] [`protocol`] | basic types |
+//! | `service` | no | Enables the [`service`](mod@service) module, which runs your async services in the simulation. |
+//! | `testing` | no | Enables the [`testing`] module, which has proptest strategies for clusters, workloads and faults, and assertions that shrink a failing run. For a tutorial, run `tribunal book property-tests`. |
+//! | `madsim` | yes | Enables the madsim-based [hosts](sim::host), which also require `--cfg madsim`. All hosts produce the same events. |
 //!
-//! ## Reading the source
+//! # Next steps
 //!
-//! `book/src/architecture.md` follows one record through the code. Each fact has one writer: [`replica::leader`] has
-//! `fn advance_high_watermark`, `grep -rn "fn become_" src` lists the changes of role, and `grep -rn "Kafka differs:" src` the deliberate
-//! differences from Kafka.
+//! * The `examples/` directory has complete programs. `lost_records` finds a seed that loses a record, and `own_check` finds a crash
+//!   that makes a service process an order twice.
+//! * [`ScenarioBuilder`] covers the most common scenario settings, and `tribunal book scenario-format` documents all of them.
+//!   [`Scenario::load`] reads a scenario file, and [`Scenario::embedded`] returns a built-in scenario.
+//! * [`CLAIMS`] lists the built-in checks, and [`Fact`] lists the event types.
+//! * [`sim::host::Session`] can pause, fork and resume a run. The [`trace`] module reconstructs the cluster's state at any step and
+//!   explains what caused an event.
+//! * The `tribunal` command (crate `tribunal-tui`) shows a run step by step. To watch a scenario that you built in code, save its
+//!   `text` to a file and pass the file to `tribunal watch`.
+//!
+//! # Compatibility
+//!
+//! **The stable API** consists of:
+//!
+//! * everything that is re-exported at the crate root, including its methods and fields;
+//! * the examples on this page;
+//! * the [`service`](mod@service) and [`testing`] modules, and `tribunal_serve::Served`;
+//! * the parts of [`trial`], [`scenario`], [`check`], [`trace`], [`event`], [`history`] and [`sim::host`] that run scenarios, evaluate
+//!   runs and read results.
+//!
+//! Code that uses the stable API keeps working in later releases. If an item moves, its old path remains available as a deprecated
+//! alias. Later releases can add events, checks and fields, so use `_` and `..` in patterns.
+//!
+//! **The internal API** consists of the state machines and the simulator: [`broker`], [`controller`], [`coordinator`], [`replica`],
+//! [`raft`], [`log`], [`client`], [`node`], [`context`], [`protocol`] and [`sim::world`]. These modules are public so that you can
+//! read their documentation and so that the `tribunal` command, the exercises and the tests can use them. The internal modules follow
+//! Apache Kafka and change when Kafka does.
+//!
+//! # Reading the source
+//!
+//! The library consists of four crates, and `tribunal` re-exports the other three. Cargo enforces the dependencies between the crates,
+//! and `tests/runs/house.rs` enforces the layering of the modules within each crate.
+//!
+//! | crate | modules | contents |
+//! |---|---|---|
+//! | `tribunal` | [`trial`] | running, checking and shrinking scenarios |
+//! | | [`service`](mod@service), [`testing`] | simulated services and property tests |
+//! | | [`live`], [`guide`], [`book`] | interactive sessions, lesson guides and the embedded book |
+//! | | [`sim`] | the simulator: event queue, network, clocks, disks, processes, faults and hosts |
+//! | | [`history`] | client histories in the format of Jepsen's Kafka tests |
+//! | | [`scenario`] | the scenario model, TOML parser and builder |
+//! | `tribunal-checks` (`src/checks`) | [`check`], [`marks`] | the checks and coverage points |
+//! | | [`trace`] | recorded events, with their descriptions, causes and views of the cluster |
+//! | `tribunal-kafka` (`src/kafka`) | [`node`], [`broker`] | the server process, and a broker's request handling, lifecycle and fetchers |
+//! | | [`controller`], [`raft`] | cluster metadata (registrations, leaders and ISRs) and the metadata quorum |
+//! | | [`coordinator`] | consumer groups, committed offsets and transactions |
+//! | | [`replica`], [`log`] | partition replicas, log segments and indexes |
+//! | | [`client`] | the producer, consumer and admin client |
+//! | `tribunal-model` (`src/model`) | [`context`], [`event`] | the interface between a state machine and the simulator, and all event types |
+//! | | [`ids`], [`time`], [`files`], [`error`], [`choice`], [`config`], [`pattern`], [`record`], [`protocol`], [`security`] | basic types |
+//!
+//! Start with `book/src/architecture.md`, which follows one record through the code. Each piece of state is changed in one place. For
+//! example, a leader's high watermark advances only in `fn advance_high_watermark` in [`replica::leader`]. To list the role
+//! transitions, run `grep -rn "fn become_" src`. To list the deliberate differences from Kafka, run `grep -rn "Kafka differs:" src`.
 
 pub mod book;
 mod compat;
@@ -185,7 +202,7 @@ pub use trial::batch::{Batch, Failure, FailureKind, run_seeds};
 pub use trial::explore::Plan;
 #[doc(inline)]
 pub use trial::{Outcome, Trial, run};
-#[allow(deprecated, reason = "the old names stay")]
+#[allow(deprecated, reason = "the deprecated names are still exported")]
 pub use trial::{batch::run_seeds_with, run_with};
 #[doc(hidden)]
 pub use {check::OwnCheck, scenario::Mistake};
