@@ -11,7 +11,7 @@ use std::sync::Once;
 use super::host::{self, Ended};
 use super::program::ProgramEnd;
 use super::{Ending, Env, Service};
-use crate::check::account::applications::{Applications, Compared, Findings};
+use crate::check::account::applications::{Applications, Findings, Mismatch};
 use crate::check::{CustomCheck, Watched};
 use crate::client::service::{SENDS_PER_CLIENT, ServiceSetup};
 use crate::config::nearest;
@@ -306,10 +306,17 @@ impl ServiceTrial {
                 fail("each", unknown);
                 continue;
             }
-            let compared = applications.compare(names, from, to);
-            if let Some(kind) = first_difference(&compared, is_allowed("again")) {
-                let differences = compared.differences(is_allowed("again")).join(", ");
-                let detail = format!("{to} has not one record for each of {from}: {differences}");
+            let (input, output) = (applications.records(names, from), applications.records(names, to));
+            let may_repeat = is_allowed("again");
+            if let Some(mismatch) = input.first_mismatch(&output, may_repeat) {
+                let (kind, found) = describe_mismatch(&mismatch, from);
+                let one = if may_repeat { "at least one" } else { "one" };
+                let mut detail = format!("expected {one} record in `{to}` for each record in `{from}`, but {found}");
+                let compared = input.compare(&output);
+                let repeated = if may_repeat { 0 } else { compared.repeated.len() };
+                if compared.missing.len() + repeated + compared.unknown.len() > 1 {
+                    detail = format!("{detail}. In total: {}", compared.differences(may_repeat).join("; "));
+                }
                 fail("each", (kind, detail));
             }
         }
@@ -364,15 +371,18 @@ fn gather(seeds: Range<u64>, own: Option<&'static str>, one: &(dyn Fn(u64) -> Se
     batch
 }
 
-/// Returns the kind of the first difference between the input and the output of [`ServiceTrial::each`]. Returns `None` if the
-/// records match.
-fn first_difference(compared: &Compared, may_repeat: bool) -> Option<FailureKind> {
-    let differences = [
-        (!compared.missing.is_empty(), FailureKind::MissingOutput),
-        (!compared.repeated.is_empty() && !may_repeat, FailureKind::DuplicateOutput),
-        (!compared.unknown.is_empty(), FailureKind::UnexpectedOutput),
-    ];
-    differences.into_iter().find_map(|(is_found, kind)| is_found.then_some(kind))
+/// Classifies a mismatch found by [`ServiceTrial::each`] and describes it with a clause such as ``key `k838` has 2``. `from` is the
+/// input topic.
+fn describe_mismatch(mismatch: &Mismatch, from: &str) -> (FailureKind, String) {
+    let Mismatch { name, is_key, inputs, outputs } = mismatch;
+    let subject = format!("{} `{name}`", if *is_key { "key" } else { "value" });
+    let kind = if outputs < inputs { FailureKind::MissingOutput } else { FailureKind::DuplicateOutput };
+    match (inputs, outputs) {
+        (0, _) => (FailureKind::UnexpectedOutput, format!("{subject} does not occur in `{from}`")),
+        (_, 0) => (kind, format!("{subject} has none")),
+        (1, _) => (kind, format!("{subject} has {outputs}")),
+        _ => (kind, format!("{subject} has {outputs} instead of {inputs}")),
+    }
 }
 
 /// Identifies the producer that an event belongs to. Records from different producers in one service have no defined order.

@@ -52,6 +52,19 @@ fn each_distinguishes_missing_duplicate_and_unexpected_records() {
     assert_eq!(kinds(&["a", "b"]), [FailureKind::UnexpectedOutput]);
 }
 
+#[test]
+fn each_names_the_first_wrong_key_and_summarizes_the_rest() {
+    let found = |invoices: &'static [&'static str]| {
+        let outcome = service("billing", move |_| write(invoices)).each("orders", "invoices").run(&two_topics(), 0);
+        let [failure] = outcome.failures.try_into().expect("there is one failure");
+        failure.detail
+    };
+    let expected = "expected one record in `invoices` for each record in `orders`, but";
+    assert_eq!(found(&["a", "a"]), format!("{expected} key `a` has 2"));
+    assert_eq!(found(&["a", "b"]), format!("{expected} key `b` does not occur in `orders`"));
+    assert_eq!(found(&["b"]), format!("{expected} key `a` has none. In total: 1 missing (a); 1 unexpected (b)"));
+}
+
 /// A check that fails at the first acknowledgment, with a message that resembles the report of an unexercised check.
 struct MisleadingMessage;
 

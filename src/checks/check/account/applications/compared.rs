@@ -38,6 +38,19 @@ struct Named {
     count: u64,
     /// The position of the first such record in the overall send order.
     number: u64,
+    has_key: bool,
+}
+
+/// A key, or the value of a record without a key, that occurs a different number of times in an input topic and an output topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mismatch {
+    /// The key, or the value if `is_key` is false.
+    pub name: String,
+    pub is_key: bool,
+    /// The number of matching records in the input topic.
+    pub inputs: u64,
+    /// The number of matching records in the output topic.
+    pub outputs: u64,
 }
 
 impl Applications {
@@ -50,7 +63,7 @@ impl Applications {
         let mut records = BTreeMap::new();
         for sent in self.partitions_of(names, topic).flat_map(|partition| self.stored(partition)) {
             let (name, number) = (sent.name(), sent.number());
-            let named: &mut Named = records.entry(name.to_vec()).or_insert(Named { count: 0, number });
+            let named: &mut Named = records.entry(name.to_vec()).or_insert(Named { count: 0, number, has_key: sent.key().is_some() });
             named.count += 1;
             named.number = named.number.min(number);
         }
@@ -109,6 +122,25 @@ impl TopicRecords {
         let unknown = in_order(written.iter().filter(|(name, _)| !read.contains_key(*name)));
         compared.unknown = unknown.into_iter().flat_map(|(name, record)| repeat(name, record.count)).collect();
         compared
+    }
+
+    /// Returns the first mismatch between these input records and `output`. Missing records take precedence over duplicates, and
+    /// duplicates over unexpected records. If `may_repeat` is true, duplicates are not a mismatch.
+    #[must_use]
+    pub fn first_mismatch(&self, output: &Self, may_repeat: bool) -> Option<Mismatch> {
+        let count = |records: &Self, name: &[u8]| records.0.get(name).map_or(0, |named| named.count);
+        let find = |records: &Self, is_wrong: fn(u64, u64) -> bool| {
+            let wrong = records.0.iter().filter(|(name, _)| is_wrong(count(self, name), count(output, name)));
+            wrong.min_by_key(|(_, named)| named.number).map(|(name, named)| Mismatch {
+                name: String::from_utf8_lossy(name).into_owned(),
+                is_key: named.has_key,
+                inputs: count(self, name),
+                outputs: count(output, name),
+            })
+        };
+        find(self, |inputs, outputs| outputs < inputs)
+            .or_else(|| find(self, |inputs, outputs| outputs > inputs).filter(|_| !may_repeat))
+            .or_else(|| find(output, |inputs, _| inputs == 0))
     }
 }
 
