@@ -172,6 +172,20 @@ pub mod sim;
 pub mod testing;
 pub mod trial;
 
+/// Runs your own async service inside the simulated cluster (feature `service`).
+///
+/// This page is a placeholder, because the documentation was built without the `service` feature. For the full documentation, run
+/// `cargo docs --open` in the Tribunal repository.
+#[cfg(all(doc, not(feature = "service")))]
+pub mod service {}
+
+/// Property testing with proptest (feature `testing`).
+///
+/// This page is a placeholder, because the documentation was built without the `testing` feature. For the full documentation, run
+/// `cargo docs --open` in the Tribunal repository.
+#[cfg(all(doc, not(feature = "testing")))]
+pub mod testing {}
+
 #[doc(inline)]
 pub use tribunal_checks::{check, marks, trace};
 #[doc(inline)]
