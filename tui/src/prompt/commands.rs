@@ -86,7 +86,7 @@ impl CommandSpec {
 }
 
 /// All commands, in the order that `help` lists them.
-pub(super) static COMMANDS: [CommandSpec; 38] = [
+pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "topics",
         topics::read,
