@@ -330,3 +330,19 @@ pub struct RuleBlock {
     pub set: Vec<(String, String)>,
     pub expect: Expectation,
 }
+
+impl Scenario {
+    /// Returns whether two scenarios have the same runs and expectations. Their descriptions, guides and layout may differ.
+    #[must_use]
+    pub fn behaves_like(&self, other: &Self) -> bool {
+        let without_text = |scenario: &Self| {
+            let mut scenario = scenario.clone();
+            (scenario.story, scenario.fixed_by, scenario.sources, scenario.guide) = Default::default();
+            (scenario.text, scenario.file, scenario.notes) = Default::default();
+            scenario.faults.iter_mut().for_each(|fault| fault.line = 0);
+            scenario.rules.iter_mut().for_each(|rule| rule.name.clear());
+            scenario
+        };
+        without_text(self) == without_text(other)
+    }
+}

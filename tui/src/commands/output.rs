@@ -40,5 +40,3 @@ pub(crate) fn in_line(text: &str) -> Cow<'_, str> {
     let escape = |letter: char| if is_plain(letter) { letter.to_string() } else { letter.escape_default().to_string() };
     Cow::Owned(text.chars().map(escape).collect())
 }
-
-pub(crate) use tribunal::event::counted as count;

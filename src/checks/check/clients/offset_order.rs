@@ -41,13 +41,10 @@ impl OffsetOrder {
             return;
         }
         let detail = format!(
-            "records in {} were reordered: send {} from {} was stored at offset {}, but the later send {} was stored at \
-             offset {}",
+            "records in {} were reordered: {} sent the record at offset {} before the record at offset {}",
             ctx.names.partition(ledger.partition),
-            first.send,
             ctx.names.process(ctx.event.process),
             first.offset,
-            second.send,
             second.offset,
         );
         let (kind, place) = (ViolationKind("reordered"), ledger.place(second.offset));

@@ -156,7 +156,7 @@ impl AckedRecords {
         let lost = partition.all.iter().filter(|record| !has(ledger, copy, **record));
         let Some(first) = lost.clone().min_by_key(|record| record.offset) else { return };
         let stands = match ledger.entry(copy, first.offset) {
-            Some(entry) => format!("its log has a different record from epoch {} at that offset", entry.epoch),
+            Some(entry) => format!("its log has a different record from epoch {} at that offset", entry.epoch.0),
             None => format!("its log ends at offset {}", copy.end()),
         };
         let lost = lost.count();
@@ -166,13 +166,12 @@ impl AckedRecords {
             _ => format!(" ({} were lost in total)", counted(lost, "record")),
         };
         let detail = format!(
-            "an acknowledged record was lost: {} was acknowledged to {} (send {}, acks={}) at step {}; {} {role}, but \
+            "an acknowledged record was lost: {} was acknowledged to {} (acks={}) at step {}; {} {role}, but \
              {stands}{others}",
             ctx.names.place(ledger.partition, first.offset),
             ctx.names.process(first.producer),
-            first.send,
             acks_word(first.acks),
-            first.step,
+            first.step.0,
             ctx.names.process(copy.process),
         );
         let violation = Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.place(first.offset)), detail).after(first.step);

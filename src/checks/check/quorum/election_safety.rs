@@ -29,7 +29,7 @@ impl ElectionSafety {
         self.finding.judge();
         if first != leader {
             let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
-            let detail = format!("the metadata quorum had two leaders in epoch {epoch}: {one} and {other}");
+            let detail = format!("the metadata quorum had two leaders in epoch {epoch}: {one} and {other}", epoch = epoch.0);
             self.finding.violate(ctx, ViolationKind("two-leaders"), None, detail);
         }
     }

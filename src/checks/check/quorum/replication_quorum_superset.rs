@@ -59,7 +59,7 @@ impl ReplicationQuorumSuperset {
             facts.isr,
             facts.elr,
             ctx.names.process(leader.process),
-            facts.epoch,
+            facts.epoch.0,
             leader.quorum.maximal,
         );
         self.0.violate(ctx, ViolationKind("replica-not-awaited"), Some(ledger.place(Offset::ZERO)), detail);

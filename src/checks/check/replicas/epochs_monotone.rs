@@ -47,7 +47,7 @@ impl EpochsMonotone {
                 // log, so the content must be the same.
                 if versions.get(index).is_some_and(|known| known != now) {
                     let detail =
-                        format!("two different states of {} were committed with partition epoch {}", ctx.names.partition(partition), now.partition_epoch);
+                        format!("two different states of {} were committed with partition epoch {}", ctx.names.partition(partition), now.partition_epoch.0);
                     self.finding.violate(ctx, ViolationKind("partition-epoch-reused"), Some(Place::new(partition, Offset::ZERO)), detail);
                 }
                 return;
@@ -77,7 +77,7 @@ impl EpochsMonotone {
         self.finding.judge();
         if epoch < *known {
             let name = ctx.names.process(process);
-            let detail = format!("the quorum epoch of {name} decreased from {known} to {epoch}");
+            let detail = format!("the quorum epoch of {name} decreased from {} to {}", known.0, epoch.0);
             self.finding.violate(ctx, ViolationKind("quorum-epoch-decreased"), None, detail);
         }
         *known = epoch;
@@ -94,7 +94,7 @@ impl EpochsMonotone {
                 ctx,
                 ViolationKind("stale-fetch-counted"),
                 None,
-                format!("the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier"),
+                format!("the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier", epoch = epoch.0, followed = followed.0),
             );
         }
     }

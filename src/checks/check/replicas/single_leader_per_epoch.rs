@@ -36,7 +36,8 @@ impl SingleLeaderPerEpoch {
         let first = *self.leaders.entry((partition, epoch)).or_insert(leader);
         if first != leader {
             let (one, other) = (ctx.names.process(first), ctx.names.process(leader));
-            let detail = format!("{} had two leaders in epoch {epoch}: {one} and {other}", ctx.names.partition(partition));
+            let detail =
+                format!("{} had two leaders in epoch {epoch}: {one} and {other}", ctx.names.partition(partition), epoch = epoch.0);
             self.finding.violate(ctx, ViolationKind("two-leaders"), Some(Place::new(partition, Offset::ZERO)), detail);
         }
     }

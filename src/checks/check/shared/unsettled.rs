@@ -53,7 +53,7 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     if partition.candidates().iter().all(|broker| !live.contains(broker)) {
         return None;
     }
-    let leaderless = || Some((ViolationKind("no-partition-leader"), Offset::ZERO, format!("the partition has no leader in epoch {}", facts.epoch)));
+    let leaderless = || Some((ViolationKind("no-partition-leader"), Offset::ZERO, format!("the partition has no leader in epoch {}", facts.epoch.0)));
     let Some(leader) = facts.leader.filter(|leader| live.contains(*leader)) else { return leaderless() };
     let Some(leader) = partition.copy(ProcessId::Broker(leader)) else { return leaderless() };
     // An election alone is not enough, because the broker rejects clients until it has become the leader in this epoch.

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tribunal::CLAIMS;
 use tribunal::check::{Counts, KafkaFault};
+use tribunal::scenario::Scenario;
 use tribunal::marks::{MARKS, Mark};
 use tribunal::time::Duration;
 use tribunal::trial::batch::{Batch, COUNTS, Failure, FailureKind, Loss, Repeats, Spared, Wait};
@@ -39,10 +40,14 @@ impl Head {
         Repeat { scenario: self.scenario.clone(), arguments: self.arguments.clone() }
     }
 
-    /// Returns whether two files belong to the same search. The scenario paths may differ.
+    /// Returns whether two files belong to the same search. The paths and the descriptions of their scenarios may differ.
     pub(crate) fn is_like(&self, other: &Self) -> bool {
-        (&self.explore, &self.version, &self.arguments, &self.text)
-            == (&other.explore, &other.version, &other.arguments, &other.text)
+        // Earlier releases stored the former name of `--randomness`.
+        let arguments = |head: &Self| head.arguments.replace(" --luck ", " --randomness ");
+        let read = |head: &Self| Scenario::read(&head.text, &head.explore).ok();
+        let is_same_scenario = || read(self).zip(read(other)).is_some_and(|(one, other)| one.behaves_like(&other));
+        (&self.explore, &self.version, arguments(self)) == (&other.explore, &other.version, arguments(other))
+            && (self.text == other.text || is_same_scenario())
     }
 }
 

@@ -49,10 +49,10 @@ fn partition(model: &Model, shown: &RecordedPartition) -> Vec<(String, Style)> {
     let leader = truth.leader.map_or_else(|| "no broker".to_owned(), |leader| broker_name(&model.recording.names, leader));
     let mut sentences = vec![(
         format!(
-            "Committed: {leader} leads in {}, ISR {}, partition epoch {}.{}",
-            truth.epoch,
+            "Committed: {leader} leads in epoch {}, ISR {}, partition epoch {}.{}",
+            truth.epoch.0,
             truth.isr,
-            truth.partition_epoch,
+            truth.partition_epoch.0,
             moves(partition)
         ),
         theme::text(),
