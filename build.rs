@@ -55,9 +55,15 @@ fn main() {
         by_chapter,
     );
     list(&mut out, "Scenarios that show how Kafka is used and operated.", "USE_CASES", "scenarios/use-cases", "", by_place(FIRST));
-    list(&mut out, "Scenarios that inject random faults, under which every check must pass.", "CHAOS", "scenarios/chaos", "", by_place(FIRST));
-    let doc =
-        "The museum scenarios for replication (r), producers (p), transactions (t), the controller (k), consumers and \
+    list(
+        &mut out,
+        "Scenarios that inject random faults, under which every check must pass.",
+        "CHAOS",
+        "scenarios/chaos",
+        "",
+        by_place(FIRST),
+    );
+    let doc = "The museum scenarios for replication (r), producers (p), transactions (t), the controller (k), consumers and \
          groups (c), and storage (s).";
     list(&mut out, doc, "MUSEUM", "scenarios/museum", "", by_place(&exhibits));
     list(&mut out, "Scenarios that reproduce bugs in Apache Kafka itself.", "FOUND", "scenarios/found", "found/", Ord::cmp);
@@ -88,8 +94,10 @@ fn main() {
 /// new file behind.
 fn files_of_the_book(out: &mut String) {
     let root = root();
-    out.push_str("/// The files that the book's commands refer to. Each entry holds the path in the repository and the file's \
-     bytes.\n");
+    out.push_str(
+        "/// The files that the book's commands refer to. Each entry holds the path in the repository and the file's \
+     bytes.\n",
+    );
     out.push_str("pub const FILES: &[(&str, &[u8])] = &[\n");
     for path in read("book/files.txt").lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         writeln!(out, "    ({path:?}, include_bytes!({:?})),", format!("{root}/{path}")).expect("writing to a String cannot fail");

@@ -10,7 +10,7 @@
 use std::error::Error;
 use std::fs;
 
-use tribunal::{Duration, ScenarioError, Scenario};
+use tribunal::{Duration, Scenario, ScenarioError};
 
 fn main() -> Result<(), Box<dyn Error>> {
     let scenario = orders("1")?;

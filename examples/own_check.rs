@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 use proptest::prop_assert;
 use proptest::test_runner::{Config, TestCaseError, TestError, TestRunner};
-use tribunal::{ClientFact, Duration, Fact, ScenarioError, Scenario, Status};
+use tribunal::{ClientFact, Duration, Fact, Scenario, ScenarioError, Status};
 
 fn main() {
     for commit in ["before", "after"] {

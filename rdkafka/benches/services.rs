@@ -22,7 +22,8 @@ const CLUSTER: &str =
 const DECLARED: &str = "[[producers]]\nid = \"shop\"\ntopic = \"orders\"\nload = { rate = 20, keys = 64 }\n";
 
 async fn shop() {
-    let producer: FutureProducer = ClientConfig::new().set("enable.idempotence", "true").create().expect("the configuration is valid");
+    let producer: FutureProducer =
+        ClientConfig::new().set("enable.idempotence", "true").create().expect("the configuration is valid");
     for number in 0..600 {
         let key = format!("order {number}");
         drop(producer.send_result(FutureRecord::to("orders").key(&key).payload("one book")));

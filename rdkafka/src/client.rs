@@ -45,8 +45,7 @@ pub struct Client<C: ClientContext = DefaultClientContext> {
 
 /// Returns the error for creating a client outside a simulated service, where no cluster exists.
 pub(crate) fn no_service() -> KafkaError {
-    let why =
-        "there is no simulated service here: run this function with `tribunal::service`, or build without the \
+    let why = "there is no simulated service here: run this function with `tribunal::service`, or build without the \
          `simulation` feature";
     KafkaError::ClientCreation(why.to_owned())
 }

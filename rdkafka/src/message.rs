@@ -71,7 +71,8 @@ pub trait Headers {
     /// # Panics
     /// Panics if the index is out of bounds.
     fn get(&self, index: usize) -> Header<'_, &[u8]> {
-        self.try_get(index).unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
+        self.try_get(index)
+            .unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
     }
 
     /// Returns the header at `index` with its value parsed as a `V`, or `None` if the index is out of bounds.
@@ -88,7 +89,8 @@ pub trait Headers {
     /// # Errors
     /// Returns an error if the value is not a valid `V`.
     fn get_as<V: ?Sized + FromBytes>(&self, index: usize) -> Result<Header<'_, &V>, V::Error> {
-        self.try_get_as(index).unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
+        self.try_get_as(index)
+            .unwrap_or_else(|| panic!("header index {index} is out of bounds: the record has {} headers", self.count()))
     }
 
     /// Returns an iterator over the headers.

@@ -13,8 +13,10 @@ pub enum AddressError {
     Unresolved { host: String, why: String },
     #[error("{brokers} brokers starting at port {port} would need ports above 65535")]
     TooFewPorts { port: u16, brokers: u16 },
-    #[error("got {given} addresses for {brokers} brokers: specify either the first broker's address or one address per \
-     broker")]
+    #[error(
+        "got {given} addresses for {brokers} brokers: specify either the first broker's address or one address per \
+     broker"
+    )]
     OtherCount { given: usize, brokers: u16 },
     #[error("port {address} cannot be opened: {why}")]
     Taken { address: SocketAddr, why: String },
@@ -36,7 +38,9 @@ impl FromStr for Advertised {
             let port = port.parse().ok().filter(|port| *port > 0)?;
             (!host.is_empty() && !host.contains(char::is_whitespace)).then(|| (host.to_owned(), port))
         };
-        let read = |item: &str| address(item).ok_or_else(|| format!("invalid address `{item}`: expected a host and port, such as localhost:9092"));
+        let read = |item: &str| {
+            address(item).ok_or_else(|| format!("invalid address `{item}`: expected a host and port, such as localhost:9092"))
+        };
         text.split(',').map(read).collect::<Result<_, _>>().map(Self)
     }
 }

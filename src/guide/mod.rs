@@ -103,7 +103,9 @@ impl Guide {
         for (spec, step) in scenario.guide.iter().zip(moments::steps(&scenario.guide, events)) {
             match step {
                 Some(step) => found.push((step, spec)),
-                None => notes.push(format!("line {}: the event that this guide entry waits for does not occur in this run", spec.line)),
+                None => {
+                    notes.push(format!("line {}: the event that this guide entry waits for does not occur in this run", spec.line))
+                }
             }
         }
         // The sort is stable, so moments at the same step keep their order from the scenario file.
@@ -115,7 +117,10 @@ impl Guide {
             let until = events.get(until.saturating_sub(1)).map_or(Step(0), |event| event.step);
             if until <= *asked_at {
                 let by = question.by.map_or_else(String::new, |by| format!(" {}", seconds(by)));
-                notes.push(format!("line {}: in this run, the guide entry is reached after the time that it asks about,{by}", spec.line));
+                notes.push(format!(
+                    "line {}: in this run, the guide entry is reached after the time that it asks about,{by}",
+                    spec.line
+                ));
                 continue;
             }
             gauges.push((index, Gauge::new(question, *asked_at, until)));

@@ -98,7 +98,9 @@ pub(super) fn statement(value: GaugeValue, measure: &Measure, names: &Names, whe
         Measure::Committed(group, at) => format!("the committed offset of group {group} for {at} is {text}"),
         Measure::Position(consumer, at) => format!("the position of {} in {at} is {text}", names.process(*consumer)),
         Measure::Generation(group) => format!("the generation of group {group} is {text}"),
-        Measure::Topic(topic) => format!("there is {} topic named {topic}", if value == GaugeValue::Truth(true) { "a" } else { "no" }),
+        Measure::Topic(topic) => {
+            format!("there is {} topic named {topic}", if value == GaugeValue::Truth(true) { "a" } else { "no" })
+        }
         Measure::Controller if value == GaugeValue::Nothing => "no controller is active".to_owned(),
         Measure::Controller => format!("{text} is the active controller"),
         Measure::Violation(check) => {
@@ -130,14 +132,17 @@ pub(super) fn rule(value: GaugeValue, measure: &Measure, names: &Names, facts: O
             };
             Some(format!("The replica list of {at} is [{}], and {why}.", brokers(&facts.replicas)))
         }
-        (Measure::Leader(_), GaugeValue::Nothing) => Some("No in-sync replica is alive, and no other replica is allowed to become leader.".to_owned()),
+        (Measure::Leader(_), GaugeValue::Nothing) => {
+            Some("No in-sync replica is alive, and no other replica is allowed to become leader.".to_owned())
+        }
         (Measure::HighWatermark(_, Some(_)), _) => Some(
             "A follower learns the high watermark from its next fetch response, so it lags slightly behind the leader.".to_owned(),
         ),
-        (Measure::TimesProcessed(..), GaugeValue::Number(2..)) => {
-            Some("A partition's new owner starts at the committed offset, so it reprocesses records that were processed but \
-             not committed.".to_owned())
-        }
+        (Measure::TimesProcessed(..), GaugeValue::Number(2..)) => Some(
+            "A partition's new owner starts at the committed offset, so it reprocesses records that were processed but \
+             not committed."
+                .to_owned(),
+        ),
         (Measure::Committed(..), GaugeValue::Number(_)) => {
             Some("The committed offset is the next offset to read, which is one more than the last processed offset.".to_owned())
         }

@@ -188,9 +188,8 @@ impl<R: Read> Tokens<R> {
     fn at_end(&self) -> Result<Token, HistoryError> {
         match (&self.failure, self.open.last()) {
             (Some(failure), _) => Err(self.error(format!("cannot read the rest of the file: {failure}"))),
-            (None, Some((bracket, line))) => {
-                Err(self.error(format!("unexpected end of file: expected `{}` to close the bracket opened on line {line}", bracket.end())))
-            }
+            (None, Some((bracket, line))) => Err(self
+                .error(format!("unexpected end of file: expected `{}` to close the bracket opened on line {line}", bracket.end()))),
             (None, None) => Ok(Token::End),
         }
     }
@@ -215,7 +214,9 @@ impl<R: Read> Tokens<R> {
 
     fn open(&mut self, bracket: Bracket) -> Result<Token, HistoryError> {
         if self.open.len() >= DEPTH_MAX {
-            return Err(self.error(format!("brackets are nested more than {DEPTH_MAX} levels deep, so this file is not a valid history")));
+            return Err(
+                self.error(format!("brackets are nested more than {DEPTH_MAX} levels deep, so this file is not a valid history"))
+            );
         }
         self.open.push((bracket, self.line));
         Ok(Token::Open(bracket))
@@ -224,9 +225,8 @@ impl<R: Read> Tokens<R> {
     fn close(&mut self, found: char) -> Result<Token, HistoryError> {
         match self.open.pop() {
             Some((bracket, _)) if bracket.end() == found => Ok(Token::Close),
-            Some((bracket, line)) => {
-                Err(self.error(format!("unexpected `{found}`: expected `{}` to close the bracket opened on line {line}", bracket.end())))
-            }
+            Some((bracket, line)) => Err(self
+                .error(format!("unexpected `{found}`: expected `{}` to close the bracket opened on line {line}", bracket.end()))),
             None => Err(self.error(format!("unexpected `{found}`: there is no open bracket to close"))),
         }
     }

@@ -3,7 +3,7 @@
 use toml::Table;
 
 use crate::ids::{BrokerId, ProcessId};
-use crate::scenario::{Line, ScenarioError, Scenario, read_time, time_text};
+use crate::scenario::{Line, Scenario, ScenarioError, read_time, time_text};
 use crate::time::{Duration, Timestamp};
 
 /// The cluster definition of a session.

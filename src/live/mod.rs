@@ -31,7 +31,7 @@ use crate::event::{ClientFact, ControllerFact, Event, Fact, FaultFact, Names, Se
 use crate::ids::{BrokerId, BrokerSet, Digest, Offset, ProcessId, Step, TopicPartition};
 use crate::protocol::Response;
 use crate::record::{Record, RecordBatch};
-use crate::scenario::{DURATION_MAX, ScenarioError, Scenario, When};
+use crate::scenario::{DURATION_MAX, Scenario, ScenarioError, When};
 use crate::sim::disk::SimDisk;
 use crate::sim::report::FaultEffect;
 use crate::sim::world::{LocatedEvent, World};
@@ -348,7 +348,10 @@ impl Live {
         let id = name.map_or(next, str::to_owned);
         if self.script.has_client(&id) {
             let free = self.script.next_client('c').0;
-            return Err(limits::mistake(format!("the client name `{id}` has already been used in this session"), Some(format!("choose another name, such as `{free}`"))));
+            return Err(limits::mistake(
+                format!("the client name `{id}` has already been used in this session"),
+                Some(format!("choose another name, such as `{free}`")),
+            ));
         }
         self.execute(vec![ScriptEntry::Client { table: ClientTable::Consumers, id: id.clone(), number, keys: reader.as_keys() }])?;
         let process = client(number);

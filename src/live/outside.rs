@@ -13,7 +13,7 @@ use super::script::{ClientTable, ScriptEntry};
 use crate::broker::Broker;
 use crate::event::{Event, RunFacts};
 use crate::ids::{ProcessId, Step};
-use crate::scenario::{AnswerSpec, DURATION_MAX, ScenarioError, Scenario};
+use crate::scenario::{AnswerSpec, DURATION_MAX, Scenario, ScenarioError};
 use crate::sim::world::World;
 use crate::time::{Duration, Instant};
 use crate::trace::TraceError;

@@ -14,7 +14,7 @@ use super::session_file::{BYTES_MAX, KIND, SessionPart, check_value};
 use crate::event::Fact;
 use crate::event::canonical::Field as _;
 use crate::ids::Step;
-use crate::scenario::{self, ScenarioError, Scenario};
+use crate::scenario::{self, Scenario, ScenarioError};
 use crate::sim::assertion::guarded;
 use crate::sim::inputs::WorldInput;
 use crate::sim::world::{LocatedEvent, World};
@@ -188,7 +188,9 @@ impl Replayed {
             WorldInput::Call { connection, api: None } => drop(self.world.end_call(connection)),
             WorldInput::Grow { text, from } => self.world.grow(&read(&text)?, from),
             WorldInput::EndFault { fault, at } => self.world.end_fault(usize::from(fault.0), at),
-            WorldInput::Tell { .. } | WorldInput::New { .. } => return Err("the recording contains an input at an invalid position".to_owned()),
+            WorldInput::Tell { .. } | WorldInput::New { .. } => {
+                return Err("the recording contains an input at an invalid position".to_owned());
+            }
         }
         self.take_events();
         Ok(())
@@ -200,7 +202,11 @@ impl Replayed {
         self.world.step(&mut turn);
         self.world.end(turn);
         self.take_events();
-        if self.unchecked.len() > events_max { Err("the replay produced more events than the recording contains".to_owned()) } else { Ok(true) }
+        if self.unchecked.len() > events_max {
+            Err("the replay produced more events than the recording contains".to_owned())
+        } else {
+            Ok(true)
+        }
     }
 
     fn take_events(&mut self) {

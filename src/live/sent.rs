@@ -67,7 +67,12 @@ impl Live {
     /// # Panics
     ///
     /// Panics if the call takes an argument (`send` or `sendOffsetsToTransaction`).
-    pub fn transact(&mut self, topic: &str, config: &[(String, String)], call: TransactionCall) -> Result<Transacted, ScenarioError> {
+    pub fn transact(
+        &mut self,
+        topic: &str,
+        config: &[(String, String)],
+        call: TransactionCall,
+    ) -> Result<Transacted, ScenarioError> {
         let mut keys = vec![format!("topic = {}", quoted(topic))];
         keys.extend(client_text::config_key(config));
         let mut entries = Vec::new();

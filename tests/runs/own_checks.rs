@@ -1,6 +1,6 @@
 //! Tests custom checks that a program supplies.
 
-use tribunal::{ClientFact, Duration, Event, Fact, CustomCheck, ReplicaFact, RunState, Scenario, Status, Trial};
+use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, ReplicaFact, RunState, Scenario, Status, Trial};
 
 fn scenario() -> Scenario {
     Scenario::builder("orders")

@@ -8,7 +8,7 @@ use tribunal::choice::{ChoiceKind, Pin, Subject};
 use tribunal::config::Truncation;
 use tribunal::event::{Acks, CrashKind};
 use tribunal::ids::{BrokerId, PartitionIndex, ProcessId};
-use tribunal::scenario::{FaultAction, ScenarioError, Role, Scenario, Target, When, stories};
+use tribunal::scenario::{FaultAction, Role, Scenario, ScenarioError, Target, When, stories};
 use tribunal::time::{Duration, Instant};
 
 fn lost_ack() -> Scenario {

@@ -113,7 +113,9 @@ fn storm(events: u32, settings: &[(&str, &str)]) -> Trace {
     let longer = |text: String, seconds: u32| text.replace(&format!("\"{seconds}s\""), &format!("\"{}s\"", seconds + more));
     let text = [60, 40, 42].into_iter().fold(text.to_owned(), longer);
     let settings: Vec<_> = settings.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
-    let scenario = Scenario::read(&text, "storm").and_then(|scenario| scenario.with_settings(&settings)).expect("the extended scenario is valid");
+    let scenario = Scenario::read(&text, "storm")
+        .and_then(|scenario| scenario.with_settings(&settings))
+        .expect("the extended scenario is valid");
     let mut recorder = Recorder::new(true);
     Session::new(&scenario, &RunOptions::of(1)).run_to_end(&mut |event, source| recorder.observe(event, source));
     recorder.into_trace()

@@ -68,7 +68,9 @@ impl<O: Write> Narrator<'_, O> {
         let name = self.recording.scenario_name().to_owned();
         self.line(&format!("{name}: {}", self.recording.about))?;
         if guide.questions().next().is_some() {
-            self.line("Answer each question with a letter or a value. Enter ? to repeat the question, or an empty line to skip it.")?;
+            self.line(
+                "Answer each question with a letter or a value. Enter ? to repeat the question, or an empty line to skip it.",
+            )?;
         }
         for note in &guide.notes {
             self.line(&format!("Guide, {note}."))?;

@@ -6,7 +6,7 @@ use rdkafka::config::ClientConfig;
 use rdkafka::consumer::StreamConsumer;
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use tribunal::service::{Env, service};
-use tribunal::{Event, Fact, Failure, CustomCheck, RunState, Scenario, WorldFact};
+use tribunal::{CustomCheck, Event, Fact, Failure, RunState, Scenario, WorldFact};
 
 fn calm() -> Scenario {
     let text =

@@ -24,10 +24,11 @@ impl OwnCheck for AlwaysFails {
 }
 
 fn orders() -> Scenario {
-    let orders = Scenario::builder("orders")
-        .duration(Duration::from_secs(2))
-        .topic("orders", |topic| topic)
-        .producer("shop", "orders", |producer| producer.records_per_second(5));
+    let orders = Scenario::builder("orders").duration(Duration::from_secs(2)).topic("orders", |topic| topic).producer(
+        "shop",
+        "orders",
+        |producer| producer.records_per_second(5),
+    );
     orders.build().expect("the scenario is valid")
 }
 

@@ -7,7 +7,7 @@ use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
 use tribunal::scenario::{CHAOS, LESSONS, MUSEUM};
 use tribunal::testing::{self, DrawnScenario};
-use tribunal::{ClientFact, Duration, Event, Fact, CustomCheck, RunState, Scenario, Status};
+use tribunal::{ClientFact, CustomCheck, Duration, Event, Fact, RunState, Scenario, Status};
 
 fn orders() -> Scenario {
     let orders = Scenario::builder("orders")

@@ -34,8 +34,10 @@ pub(super) fn of_new_topic(error: ErrorCode, topic: &NewTopic, cluster: &BrokerC
 fn of_size(cluster: &BrokerCluster<'_>) -> String {
     let present = cluster.image.partition_count();
     if present + 10_000 > CLUSTER_PARTITIONS_MAX {
-        return format!("A simulated cluster supports at most {CLUSTER_PARTITIONS_MAX} partitions, and this cluster already has \
-         {present}.");
+        return format!(
+            "A simulated cluster supports at most {CLUSTER_PARTITIONS_MAX} partitions, and this cluster already has \
+         {present}."
+        );
     }
     "Unable to perform excessively large batch operation.".to_owned()
 }

@@ -75,7 +75,10 @@ impl ClientFolder {
         }
         let mut files = fs::read_dir(&path).map_err(failed(&path))?.flatten().map(|entry| entry.path());
         if !path.join(MARK).exists() && files.any(|file| file.extension().is_none_or(|ending| ending != "password")) {
-            return Err(format!("{} contains other files that might be overwritten: specify a new or empty directory", path.display()));
+            return Err(format!(
+                "{} contains other files that might be overwritten: specify a new or empty directory",
+                path.display()
+            ));
         }
         write(&path.join(MARK), "`tribunal serve` overwrites the files in this directory.\n")?;
         Ok(Self { path, protected, bootstrap: bootstrap.to_owned() })

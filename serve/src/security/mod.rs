@@ -120,7 +120,9 @@ impl PortSecurity {
         let written: BTreeMap<String, Option<Secret>> = users.map(|user| (user.name.clone(), None)).collect();
         let has_certificate = written.keys().any(|user| world.validity_of(&Holder::User(user.clone())).is_some());
         let protocol = match (protection.tls, written.is_empty()) {
-            (true, true) if protection.client_certificates => return Err("client certificates require at least one user".to_owned()),
+            (true, true) if protection.client_certificates => {
+                return Err("client certificates require at least one user".to_owned());
+            }
             (false, true) => return Err("password authentication requires at least one user".to_owned()),
             (true, true) => Protocol::Ssl,
             (true, false) if protection.client_certificates || has_certificate => Protocol::MutualSsl,

@@ -49,7 +49,12 @@ impl Mechanism {
     pub fn enabled(setting: Option<&str>) -> Result<Vec<Self>, String> {
         let named = |name: &str| {
             let known = Self::ALL.into_iter().find(|mechanism| mechanism.name() == name.trim());
-            known.ok_or_else(|| format!("unsupported mechanism `{name}` in {MECHANISMS_KEY}: expected one of {}", Self::ALL.map(Self::name).join(", ")))
+            known.ok_or_else(|| {
+                format!(
+                    "unsupported mechanism `{name}` in {MECHANISMS_KEY}: expected one of {}",
+                    Self::ALL.map(Self::name).join(", ")
+                )
+            })
         };
         setting.map_or_else(|| Ok(Self::ALL.to_vec()), |names| names.split(',').map(named).collect())
     }
@@ -132,7 +137,10 @@ impl Sasl {
                 Ok(request) => self.authenticate(&request.auth_bytes, Some(at), port, cluster, now),
                 Err(_) => close("sent a malformed SaslAuthenticate request"),
             },
-            _ => close(&format!("sent a request without authenticating, but the brokers use security.protocol={}", port.protocol.name())),
+            _ => close(&format!(
+                "sent a request without authenticating, but the brokers use security.protocol={}",
+                port.protocol.name()
+            )),
         }
     }
 

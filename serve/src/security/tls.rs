@@ -215,11 +215,15 @@ pub(crate) fn explain(error: &io::Error) -> Option<String> {
         Error::InvalidCertificate(Wrong::NotValidYet | Wrong::NotValidYetContext { .. }) => {
             "presented a certificate that is not yet valid according to the broker's clock".to_owned()
         }
-        Error::InvalidCertificate(_) => "presented a certificate that this cluster did not issue (certificates are regenerated at every start)".to_owned(),
+        Error::InvalidCertificate(_) => {
+            "presented a certificate that this cluster did not issue (certificates are regenerated at every start)".to_owned()
+        }
         Error::AlertReceived(Alert::CertificateExpired) => "rejected the broker's certificate because it has expired".to_owned(),
         Error::AlertReceived(alert) => {
-            format!("rejected the broker's certificate ({alert:?}): check that the certificate is valid and that ca.pem is from \
-             the current run")
+            format!(
+                "rejected the broker's certificate ({alert:?}): check that the certificate is valid and that ca.pem is from \
+             the current run"
+            )
         }
         other => format!("failed with a TLS error: {other}"),
     })

@@ -74,7 +74,8 @@ impl Check for Converges {
                 self.finding.violate_unless(ctx, fault, *kind, *place, detail.clone());
             }
             ObservedChange::AssignmentChanged { group } => {
-                let detail = format!("group {group} received a new assignment, although nothing had changed since it became stable");
+                let detail =
+                    format!("group {group} received a new assignment, although nothing had changed since it became stable");
                 self.finding.violate(ctx, ViolationKind("needless-rebalance"), None, detail);
             }
             _ => {}

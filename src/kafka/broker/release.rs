@@ -104,7 +104,8 @@ impl Broker {
                 continue;
             }
             drop(parked);
-            let fetch = self.purgatory.take_fetch(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
+            let fetch =
+                self.purgatory.take_fetch(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
             let reading = self.read_again(&fetch.request, cx);
             cx.reply_released(fetch.reply_to, reading.answer.into(), by);
         }
@@ -116,7 +117,8 @@ impl Broker {
             if !try_complete(parked, &self.core.partitions, &self.core.image, cx) {
                 continue;
             }
-            let produce = self.purgatory.take_produce(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
+            let produce =
+                self.purgatory.take_produce(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
             cx.reply_released(produce.reply_to, produce.into_response(), by);
         }
     }
@@ -127,7 +129,8 @@ impl Broker {
             if !delete_records::try_complete(parked, &self.core.partitions, &self.core.members, &self.core.image, cx) {
                 continue;
             }
-            let delete = self.purgatory.take_delete(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
+            let delete =
+                self.purgatory.take_delete(*id, &mut self.core.partitions).expect("the request was just found in the purgatory");
             cx.reply_released(delete.reply_to, DeleteRecordsResponse { partitions: delete.answer }.into(), by);
         }
     }

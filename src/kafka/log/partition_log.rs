@@ -192,7 +192,10 @@ impl PartitionLog {
     /// `INVALID_RECORD` or `INVALID_TIMESTAMP`. A batch from an idempotent producer can also be rejected with
     /// `OUT_OF_ORDER_SEQUENCE_NUMBER` or `INVALID_PRODUCER_EPOCH`. Returns `KAFKA_STORAGE_ERROR` if the disk fails.
     pub fn append_as_leader(&mut self, batch: &Bytes, epoch: LeaderEpoch, cx: &mut Context<'_>) -> Result<Appended, ErrorCode> {
-        assert!(self.latest_epoch().is_none_or(|latest| epoch >= latest), "a leader's epoch must not be older than the latest epoch in its log");
+        assert!(
+            self.latest_epoch().is_none_or(|latest| epoch >= latest),
+            "a leader's epoch must not be older than the latest epoch in its log"
+        );
         let partition = self.partition();
         let origin = if partition == TopicPartition::METADATA { Origin::RaftLeader } else { Origin::Client };
         let valid = validate(batch, &self.config, origin, cx.wall())?;

@@ -220,7 +220,11 @@ impl Segment {
         interval_bytes: u64,
         disk: &mut dyn Disk,
     ) -> Result<IndexEntries, StorageError> {
-        assert_eq!(u64::try_from(batch.len()).ok(), Some(u64::from(header.size)), "the batch length must match the size in its header");
+        assert_eq!(
+            u64::try_from(batch.len()).ok(),
+            Some(u64::from(header.size)),
+            "the batch length must match the size in its header"
+        );
         let produced = Produced::of(header, &batch);
         disk.append(self.file(), batch)?;
         Ok(self.add(header, produced, interval_bytes))

@@ -292,7 +292,9 @@ mod tests {
         let of_3_9 = [("enable.idempotence", "true"), ("acks", "all"), ("linger.ms", "0"), ("retry.backoff.max.ms", "1000")];
         assert_eq!(producer("3.9"), of_3_9);
         assert_eq!(Release::named("4.4"), None);
-        assert!(at("3.6").sources().contains(&"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned()));
+        assert!(
+            at("3.6").sources().contains(&"check-quorum = off (a quorum leader never resigns on its own (KIP-595))".to_owned())
+        );
     }
 
     #[test]

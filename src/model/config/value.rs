@@ -37,7 +37,9 @@ impl Value for Duration {
         match text.parse::<i64>() {
             // Kafka writes "never" as -1 for retention and as `Long.MAX_VALUE` for intervals.
             Ok(-1 | i64::MAX) => Ok(Self::MAX),
-            Ok(ms) => u64::try_from(ms).map(Self::from_millis).map_err(|_| "expected a duration in milliseconds, or -1 for no limit".to_owned()),
+            Ok(ms) => u64::try_from(ms)
+                .map(Self::from_millis)
+                .map_err(|_| "expected a duration in milliseconds, or -1 for no limit".to_owned()),
             Err(_) => Err("expected a whole number of milliseconds".to_owned()),
         }
     }

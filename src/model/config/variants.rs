@@ -310,8 +310,7 @@ impl Variants {
 
     /// Sets a variant by feature level. Returns an error message if the variant or the level does not exist.
     pub fn set_level(&mut self, name: &str, level: u16) -> Result<(), String> {
-        let variant =
-            Self::ALL.iter().find(|variant| variant.name == name).ok_or_else(|| format!("unknown variant `{name}`"))?;
+        let variant = Self::ALL.iter().find(|variant| variant.name == name).ok_or_else(|| format!("unknown variant `{name}`"))?;
         let word = variant.words.get(usize::from(level)).ok_or_else(|| format!("variant `{name}` has no feature level {level}"))?;
         self.set(name, word)
     }

@@ -169,7 +169,10 @@ pub(super) fn checksum(batch: &[u8]) -> u32 {
 
 /// Overwrites a field of the header.
 pub(super) fn overwrite(batch: &mut [u8], at: usize, field: &[u8]) {
-    batch.get_mut(at..at + field.len()).expect("every header field is within the first 61 bytes of the batch").copy_from_slice(field);
+    batch
+        .get_mut(at..at + field.len())
+        .expect("every header field is within the first 61 bytes of the batch")
+        .copy_from_slice(field);
 }
 
 /// The attribute bits of a batch. Bits 0-2 hold the compression type, followed by the flags for timestamp type, transactional,

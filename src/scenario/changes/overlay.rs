@@ -139,7 +139,11 @@ impl Settable {
             let wrong = given.bad_key(format!("`{key}` cannot be changed by a setting"));
             let own = self.own.iter().map(|key| format!("`{key}`"));
             let own: Vec<_> = own.chain(self.within.map(|within| format!("`{within}.KEY`"))).collect();
-            return Err(wrong.help(format!("the available settings for a {} are {} and Kafka's configuration keys", self.word, own.join(", "))));
+            return Err(wrong.help(format!(
+                "the available settings for a {} are {} and Kafka's configuration keys",
+                self.word,
+                own.join(", ")
+            )));
         };
         let wrong = given.bad_key(format!("`{key}` has a different name when used as a setting"));
         Err(wrong.help(format!("use `{}.NAME.{instead}`", self.word)))

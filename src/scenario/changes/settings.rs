@@ -152,7 +152,9 @@ fn security_part_of<'a>(given: &Given<'a>, root: &ReadTable<'a>) -> Option<Read<
         return Some(Ok((SettingPart::Security(word, name.to_owned()), given.named(inner))));
     }
     let help = nearest(name, known.iter().map(String::as_str)).map(|near| format!("did you mean `{near}`?"));
-    Some(Err(given.bad_key(format!("[[{list}]] has no entry for `{name}`")).help(help.unwrap_or_else(|| format!("expected {word}.NAME.KEY")))))
+    Some(Err(given
+        .bad_key(format!("[[{list}]] has no entry for `{name}`"))
+        .help(help.unwrap_or_else(|| format!("expected {word}.NAME.KEY")))))
 }
 
 fn part_of<'a>(given: &Given<'a>, named: &[(Owner, Vec<String>); 3]) -> Read<(SettingPart, Given<'a>)> {

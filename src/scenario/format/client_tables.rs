@@ -126,15 +126,27 @@ pub(in crate::scenario) const CONSUMER: TableSpec = TableSpec {
     doc: "A consumer, or several identically configured consumers.",
     keys: &[
         must("id", NAME, "The consumer's name."),
-        may("count", Shape::Whole(1, COUNT_MAX), "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: one consumer, named by \
-         `id`."),
+        may(
+            "count",
+            Shape::Whole(1, COUNT_MAX),
+            "The number of consumers to create, which are named c1-1, c1-2 and so on. Default: one consumer, named by \
+         `id`.",
+        ),
         may("number", NUMBER, NUMBER_DOC),
         CLIENT_USER,
         may("group", Shape::Text, "The consumer group (`group.id`)."),
-        may("instance", Shape::Text, "The static member ID (`group.instance.id`). With `count`, each consumer appends its number to the ID."),
+        may(
+            "instance",
+            Shape::Text,
+            "The static member ID (`group.instance.id`). With `count`, each consumer appends its number to the ID.",
+        ),
         may("topics", Shape::List(&Shape::Text), "The topics to subscribe to as a member of the consumer group."),
         may("pattern", Shape::Text, "A regular expression for the topics to subscribe to, such as \"orders.*\"."),
-        may("assign", Shape::List(&Shape::Text), "The partitions to assign manually, without joining a consumer group, such as [\"orders-0\"]."),
+        may(
+            "assign",
+            Shape::List(&Shape::Text),
+            "The partitions to assign manually, without joining a consumer group, such as [\"orders-0\"].",
+        ),
         may(
             "from",
             BEGINNING,
@@ -184,7 +196,11 @@ pub(in crate::scenario) const PROCESSING: TableSpec = TableSpec {
             "Whether the application hands records to a worker and continues polling while they are processed. Default: \
              false.",
         ),
-        may("promise", Shape::Words(PROMISES), "The processing guarantee that the application is expected to provide. Default: derived from `commit`."),
+        may(
+            "promise",
+            Shape::Words(PROMISES),
+            "The processing guarantee that the application is expected to provide. Default: derived from `commit`.",
+        ),
     ],
 };
 
@@ -194,7 +210,11 @@ pub(in crate::scenario) const WRITES: TableSpec = TableSpec {
      up of the input's value, partition and offset.",
     keys: &[
         must("topic", Shape::Text, "The output topic, or a single partition such as too-hot-0."),
-        may("above", Shape::Whole(i64::MIN, i64::MAX), "Produce output only for records whose value is a number greater than this threshold."),
+        may(
+            "above",
+            Shape::Whole(i64::MIN, i64::MAX),
+            "Produce output only for records whose value is a number greater than this threshold.",
+        ),
         may("config", Shape::Config(Owner::Producer), "The Kafka configuration of the application's producer."),
     ],
 };

@@ -272,8 +272,10 @@ pub(in crate::scenario) fn syntax(source: SourceText<'_>, error: &toml::de::Erro
     let line = source.text.lines().nth(usize::try_from(wrong.line.saturating_sub(1)).unwrap_or(0)).unwrap_or_default();
     let odd = line.chars().find(|letter| matches!(letter, '“' | '”' | '„' | '‟' | '‘' | '’' | '«' | '»') || is_odd_space(*letter));
     match odd {
-        Some(space) if is_odd_space(space) => wrong
-            .help(format!("this line contains a non-breaking or other special space (U+{:04X}); replace it with a regular space", u32::from(space))),
+        Some(space) if is_odd_space(space) => wrong.help(format!(
+            "this line contains a non-breaking or other special space (U+{:04X}); replace it with a regular space",
+            u32::from(space)
+        )),
         Some(quote) => wrong.help(format!("`{quote}` is a typographic quote; use \" instead")),
         None => wrong,
     }

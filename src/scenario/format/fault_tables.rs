@@ -19,7 +19,11 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("power-off", Shape::Side, "Powers off these servers. Data that was not synced is lost."),
         may("replace-disk", Shape::Side, "Powers off these servers and replaces their disks."),
         may("shutdown", Shape::Side, "Starts a controlled shutdown of these servers, or closes these consumers."),
-        may("restart-after", Shape::Time, "The delay between a process stopping and its restart. Default: the process is never restarted."),
+        may(
+            "restart-after",
+            Shape::Time,
+            "The delay between a process stopping and its restart. Default: the process is never restarted.",
+        ),
         may("rolling-restart", Shape::Truth, "Restarts all servers one at a time, using controlled shutdowns."),
         may("pause-between", Shape::Time, "The delay between servers in a rolling restart. Default: 0s."),
         may("restart", Shape::Side, "Restarts these processes if they are down."),
@@ -27,7 +31,11 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("resume-after", Shape::Time, "The time after which the paused processes resume."),
         may("cut", Shape::Pair(&Shape::Side), "Creates a network partition that drops all messages between two sides."),
         may("one-way", Shape::Truth, "Whether to drop only the messages from the first side to the second side. Default: false."),
-        may("flap-every", Shape::Time, "Makes the network partition intermittent, so that the links alternate between down and up at this interval."),
+        may(
+            "flap-every",
+            Shape::Time,
+            "Makes the network partition intermittent, so that the links alternate between down and up at this interval.",
+        ),
         may("loss", Shape::Table(&SHARE), "Drops a percentage of messages."),
         may("delay", Shape::Table(&SLOW), "Delays messages."),
         may("duplicate", Shape::Table(&SHARE), "Delivers a percentage of requests twice."),
@@ -36,8 +44,12 @@ pub(in crate::scenario) const FAULT: TableSpec = TableSpec {
         may("clock-drift", Shape::Table(&DRIFT), "Changes the rate of a process's clocks."),
         may("disk", Shape::Table(&DISK_FAULT), "Injects disk failures."),
         may("lose-file", Shape::Table(&LOSE_FILE), "Deletes files from the disk of a server that is down."),
-        may("revoke", Shape::Text, "Revokes a permission granted in [[users]], such as \"shop write topic orders\". The permission is restored \
-         when the fault ends."),
+        may(
+            "revoke",
+            Shape::Text,
+            "Revokes a permission granted in [[users]], such as \"shop write topic orders\". The permission is restored \
+         when the fault ends.",
+        ),
         may(
             "change-password",
             Shape::Text,
@@ -79,7 +91,11 @@ pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
         must("from", Shape::Side, "The processes that send the messages."),
         must("to", Shape::Side, "The processes that receive the messages."),
         must("by", Shape::Time, "The delay to add to each message."),
-        may("up-to", Shape::Time, "Delays each message by a random time between `by` and this value. Default: every message is delayed by `by`."),
+        may(
+            "up-to",
+            Shape::Time,
+            "Delays each message by a random time between `by` and this value. Default: every message is delayed by `by`.",
+        ),
         may("api", Shape::Words(MESSAGE_WORDS), "Restricts the fault to the messages of this API. Default: all APIs."),
         may("responses", Shape::Truth, "Whether to affect the responses of `api` instead of its requests. Default: false."),
     ],
@@ -88,7 +104,10 @@ pub(in crate::scenario) const SLOW: TableSpec = TableSpec {
 pub(in crate::scenario) const JUMP: TableSpec = TableSpec {
     title: "`clock-jump`",
     doc: "A sudden change of a process's wall clock.",
-    keys: &[must("process", Shape::Target, "The process whose clock jumps."), must("by", Shape::Shift, "The amount by which the clock jumps, such as \"2h\" or \"-2h\".")],
+    keys: &[
+        must("process", Shape::Target, "The process whose clock jumps."),
+        must("by", Shape::Shift, "The amount by which the clock jumps, such as \"2h\" or \"-2h\"."),
+    ],
 };
 
 pub(in crate::scenario) const DRIFT: TableSpec = TableSpec {
@@ -96,7 +115,11 @@ pub(in crate::scenario) const DRIFT: TableSpec = TableSpec {
     doc: "Makes a process's clocks run too fast or too slow.",
     keys: &[
         must("process", Shape::Target, "The process whose clocks drift."),
-        must("ppm", Shape::Whole(-DRIFT_MAX, DRIFT_MAX), "The drift in parts per million. A positive value makes the clocks run fast."),
+        must(
+            "ppm",
+            Shape::Whole(-DRIFT_MAX, DRIFT_MAX),
+            "The drift in parts per million. A positive value makes the clocks run fast.",
+        ),
     ],
 };
 
@@ -107,7 +130,11 @@ pub(in crate::scenario) const DISK_FAULT: TableSpec = TableSpec {
         must("of", Shape::Side, "The servers whose disks fail."),
         must("fault", Shape::Words(DISK_WORDS), "The kind of failure."),
         may("file", Shape::Text, FILE_FORM),
-        may("times", Shape::Whole(1, TIMES_MAX), "The number of disk operations that fail. Default: all operations until `heal-after`."),
+        may(
+            "times",
+            Shape::Whole(1, TIMES_MAX),
+            "The number of disk operations that fail. Default: all operations until `heal-after`.",
+        ),
         may("stall", Shape::Time, "The extra latency of a stalled disk operation. Default: 500ms."),
     ],
 };
@@ -137,7 +164,8 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
             "The disks to protect from data loss. \"last-copy\" protects any disk that holds the last in-sync replica of \
              a partition. \"none\" protects such a disk only if the partition has several replicas. Default: \
              \"last-copy\".",
-        ).formerly("spare"),
+        )
+        .formerly("spare"),
         may(
             "swarm",
             Shape::Truth,
@@ -150,5 +178,9 @@ pub(in crate::scenario) const CHAOS: TableSpec = TableSpec {
 pub(in crate::scenario) const CHOICE: TableSpec = TableSpec {
     title: "[[choices]]",
     doc: "A random choice with a fixed outcome.",
-    keys: &[must("pin", Shape::Text, "The choice and its outcome in the syntax of --choose, such as \"loss b2->b3 fetch-response #17 = drop\".")],
+    keys: &[must(
+        "pin",
+        Shape::Text,
+        "The choice and its outcome in the syntax of --choose, such as \"loss b2->b3 fetch-response #17 = drop\".",
+    )],
 };

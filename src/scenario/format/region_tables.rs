@@ -25,7 +25,11 @@ pub(in crate::scenario) const LINE: TableSpec = TableSpec {
      targets.",
     keys: &[
         must("to", NAME, "The name of the other cluster."),
-        may("distance", Shape::Time, "The round-trip time between the clusters. Default: the value in the other cluster's file, or otherwise 0s."),
+        may(
+            "distance",
+            Shape::Time,
+            "The round-trip time between the clusters. Default: the value in the other cluster's file, or otherwise 0s.",
+        ),
         may("from", NAME, "The name of this cluster, which saved sessions specify explicitly. Default: the scenario's name."),
     ],
 };

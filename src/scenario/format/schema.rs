@@ -163,7 +163,8 @@ fn config(owner: Owner) -> Json {
         let doc = format!("The default value of {} for topics.", synonym.topic);
         (synonym.server.to_owned(), described(&doc, scalar()))
     });
-    let known = owner.known().iter().map(|name| ((*name).to_owned(), described("This key has no effect in the simulator.", scalar())));
+    let known =
+        owner.known().iter().map(|name| ((*name).to_owned(), described("This key has no effect in the simulator.", scalar())));
     object([
         ("type", text("object")),
         ("additionalProperties", Json::Truth(false)),

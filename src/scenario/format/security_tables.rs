@@ -6,7 +6,8 @@ use crate::scenario::format::shape::{KeySpec, Shape, TableSpec, may, must};
 const RIGHTS: Shape = Shape::Either(&[Shape::Text, Shape::List(&Shape::Text)]);
 
 /// The `user` key, which every kind of client table has.
-pub(in crate::scenario) const CLIENT_USER: KeySpec = may("user", Shape::Text, "The user from [[users]] that the client authenticates as. Default: ANONYMOUS.");
+pub(in crate::scenario) const CLIENT_USER: KeySpec =
+    may("user", Shape::Text, "The user from [[users]] that the client authenticates as. Default: ANONYMOUS.");
 
 pub(in crate::scenario) const USER: TableSpec = TableSpec {
     title: "[[users]]",
@@ -20,9 +21,18 @@ pub(in crate::scenario) const USER: TableSpec = TableSpec {
              pack*\", \"create cluster\" or \"write transactional-id t1 from 10.0.0.7\".",
         )
         .formerly("may"),
-        may("deny-acls", RIGHTS, "The operations that the user is denied, in the same syntax as `acls`. A deny ACL takes precedence over any \
-         allow ACL.").formerly("may-not"),
-        may("super", Shape::Truth, "Whether the user is a super user (`super.users`), who may perform any operation. Default: false."),
+        may(
+            "deny-acls",
+            RIGHTS,
+            "The operations that the user is denied, in the same syntax as `acls`. A deny ACL takes precedence over any \
+         allow ACL.",
+        )
+        .formerly("may-not"),
+        may(
+            "super",
+            Shape::Truth,
+            "Whether the user is a super user (`super.users`), who may perform any operation. Default: false.",
+        ),
     ],
 };
 
@@ -31,8 +41,12 @@ pub(in crate::scenario) const CERTIFICATE: TableSpec = TableSpec {
     doc: "The validity period of a certificate. When a connection is established, each side checks the peer's \
      certificate against its own clock.",
     keys: &[
-        must("of", Shape::Text, "The certificate's holder: a server, `brokers`, `controllers`, `servers` or a user. A user with a certificate \
-         uses it to authenticate."),
+        must(
+            "of",
+            Shape::Text,
+            "The certificate's holder: a server, `brokers`, `controllers`, `servers` or a user. A user with a certificate \
+         uses it to authenticate.",
+        ),
         may("from", Shape::Shift, "The start of the validity period, relative to the start of the run. Default: \"-365d\"."),
         may("until", Shape::Shift, "The end of the validity period, relative to the start of the run. Default: \"365d\"."),
     ],

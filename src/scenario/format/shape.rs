@@ -145,7 +145,12 @@ impl Shape {
             Self::Pair(of) => {
                 let items = item.items()?;
                 if items.len() != 2 {
-                    return Err(item.bad(format!("`{}` must be {}, not a list of length {}", item.key, self.wanted(), items.len())));
+                    return Err(item.bad(format!(
+                        "`{}` must be {}, not a list of length {}",
+                        item.key,
+                        self.wanted(),
+                        items.len()
+                    )));
                 }
                 items.iter().try_for_each(|each| of.check(each))
             }

@@ -28,8 +28,12 @@ pub(in crate::scenario) const VARY: TableSpec = TableSpec {
     doc: "A setting whose value is chosen randomly for each seed.",
     keys: &[
         must("setting", Shape::Text, "The name of the setting in the syntax of --set, such as `producer.p1.acks`."),
-        must("values", Shape::List(&VALUE), "The values to choose from. The setting is skipped if the chosen value conflicts with an earlier random \
-         setting."),
+        must(
+            "values",
+            Shape::List(&VALUE),
+            "The values to choose from. The setting is skipped if the chosen value conflicts with an earlier random \
+         setting.",
+        ),
     ],
 };
 
@@ -91,7 +95,11 @@ pub(in crate::scenario) const SCENARIO: TableSpec = TableSpec {
         may("choices", Shape::Tables(&CHOICE), "Random choices with a fixed outcome."),
         may("vary", Shape::Tables(&VARY), "Settings whose values are chosen randomly for each seed."),
         may("expect", Shape::Table(&EXPECT), "The expected result with the settings in the file."),
-        may("rules", Shape::Tables(&RULE), "Alternative versions of the scenario, each with different settings and its own expected result."),
+        may(
+            "rules",
+            Shape::Tables(&RULE),
+            "Alternative versions of the scenario, each with different settings and its own expected result.",
+        ),
         may("guide", Shape::Tables(&GUIDE), "The stops of the lesson's guide."),
     ],
 };
@@ -129,7 +137,11 @@ pub(in crate::scenario) const SERVER: TableSpec = TableSpec {
     keys: &[
         must("id", Shape::Text, "The server's name, such as b4 or k1."),
         may("start", Shape::Time, "The time at which the server first starts. Default: 0s."),
-        may("config", Shape::Config(Owner::Broker), "The Kafka configuration of this server, which overrides the configuration in [cluster]."),
+        may(
+            "config",
+            Shape::Config(Owner::Broker),
+            "The Kafka configuration of this server, which overrides the configuration in [cluster].",
+        ),
     ],
 };
 
@@ -201,7 +213,10 @@ pub(in crate::scenario) const TOPIC: TableSpec = TableSpec {
 pub(in crate::scenario) const ADMIN: TableSpec = TableSpec {
     title: "[[admin]]",
     doc: "An admin command that an operator runs.",
-    keys: &[must("at", Shape::Time, "The time at which the command runs."), must("do", Shape::Text, crate::scenario::reader::admin::FORMS)],
+    keys: &[
+        must("at", Shape::Time, "The time at which the command runs."),
+        must("do", Shape::Text, crate::scenario::reader::admin::FORMS),
+    ],
 };
 
 pub(in crate::scenario) const CLOCK: TableSpec = TableSpec {
@@ -210,7 +225,11 @@ pub(in crate::scenario) const CLOCK: TableSpec = TableSpec {
     keys: &[
         must("process", Shape::Text, "The process that owns the clock, such as b1, k1 or the ID of a client."),
         may("offset", Shape::Shift, "The amount by which the wall clock is ahead, such as \"2h\" or \"-90s\"."),
-        may("drift-ppm", Shape::Whole(-DRIFT_MAX, DRIFT_MAX), "The drift in parts per million. A positive value makes the clocks run fast."),
+        may(
+            "drift-ppm",
+            Shape::Whole(-DRIFT_MAX, DRIFT_MAX),
+            "The drift in parts per million. A positive value makes the clocks run fast.",
+        ),
     ],
 };
 

@@ -267,7 +267,10 @@ impl<'a> CommandReader<'_, 'a> {
 
     fn misused(&self, command: &str) -> crate::scenario::ScenarioError {
         if let Some((_, example)) = COMMANDS.iter().find(|(known, _)| *known == command) {
-            return self.item.bad(format!("invalid arguments for `{command}`")).help(format!("expected a command such as \"{example}\""));
+            return self
+                .item
+                .bad(format!("invalid arguments for `{command}`"))
+                .help(format!("expected a command such as \"{example}\""));
         }
         let wrong = self.item.bad(format!("unknown admin command `{command}`"));
         match nearest(command, COMMANDS.iter().map(|(known, _)| *known)) {
@@ -309,9 +312,9 @@ impl<'a> CommandReader<'_, 'a> {
         let Some(variant) = Variants::ALL.iter().find(|variant| variant.name == name) else {
             let wrong = self.item.bad(format!("unknown feature `{name}`"));
             let near = nearest(name, Variants::ALL.iter().map(|variant| variant.name));
-            return Err(
-                wrong.help(near.map_or_else(|| "the features are the keys of [variants]".to_owned(), |near| format!("did you mean `{near}`?")))
-            );
+            return Err(wrong.help(
+                near.map_or_else(|| "the features are the keys of [variants]".to_owned(), |near| format!("did you mean `{near}`?")),
+            ));
         };
         let level = variant.words.iter().position(|other| *other == word).and_then(|index| u16::try_from(index).ok());
         let level = level.ok_or_else(|| {
@@ -402,7 +405,10 @@ impl<'a> CommandReader<'_, 'a> {
     fn partition(&self, text: &str) -> Read<NamedPartition> {
         let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse().ok()?)));
         let Some((topic, number)) = parts else {
-            return Err(self.item.bad(format!("`{text}` is not a partition")).help(format!("add a partition number, as in `{text}-0`")));
+            return Err(self
+                .item
+                .bad(format!("`{text}` is not a partition"))
+                .help(format!("add a partition number, as in `{text}-0`")));
         };
         Ok(NamedPartition { topic: topic_name(self.item, topic)?, partition: PartitionIndex(number) })
     }

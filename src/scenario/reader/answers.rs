@@ -133,7 +133,9 @@ impl AnswerSpec {
         for part in parts {
             let count = |value: &str| {
                 let count = value.parse().ok().filter(|count| *count > 0);
-                count.ok_or_else(|| Wrong(format!("`{part}` requires a positive integer"), "use a value such as from=2 or times=3".to_owned()))
+                count.ok_or_else(|| {
+                    Wrong(format!("`{part}` requires a positive integer"), "use a value such as from=2 or times=3".to_owned())
+                })
             };
             match part.split_once('=') {
                 Some(("times", "always")) => spec.times = None,
@@ -180,7 +182,10 @@ fn harm_named(api: &str, text: &str) -> Result<AnswerHarm, Wrong> {
         let help = nearest(text, ErrorCode::ALL.iter().map(|code| code.name()).chain(["drop"]));
         let help = help.map(|near| format!("did you mean `{api}={near}`?"));
         let what = format!("`{text}` is not `drop`, a time such as 2s or a Kafka error code");
-        return Err(Wrong(what, help.unwrap_or_else(|| format!("use {api}=drop, or an error code such as NOT_LEADER_OR_FOLLOWER"))));
+        return Err(Wrong(
+            what,
+            help.unwrap_or_else(|| format!("use {api}=drop, or an error code such as NOT_LEADER_OR_FOLLOWER")),
+        ));
     };
     if NEVER_REFUSED.contains(&api) {
         return Err(Wrong(format!("a response fault cannot reject {api} requests"), format!("use {api}=drop or {api}=2s")));

@@ -74,16 +74,18 @@ pub(in crate::scenario) fn application(
                 entries.iter().any(|entry| entry.item.key == "enable.idempotence" && entry.item.written() == "false")
             };
             if written.as_ref().and_then(|table| table.get("config")).is_some_and(is_off) {
-                return Err(
-                    consumer.bad("`enable.idempotence` cannot be `false` in `writes`, because transactions require an idempotent producer")
-                );
+                return Err(consumer.bad(
+                    "`enable.idempotence` cannot be `false` in `writes`, because transactions require an idempotent producer",
+                ));
             }
             writes.config.transactional_id = Some(std::sync::Arc::new(name.to_owned()));
             writes.config.settle_idempotence(false, false).map_err(|error| consumer.bad(format!("`writes`: {error}")))?;
         }
         (Some(_), true) => {}
         (None, true) => {
-            return Err(consumer.bad("`commit = \"transaction\"` requires `writes`").help("add a key such as writes = { topic = \"results\" }"));
+            return Err(consumer
+                .bad("`commit = \"transaction\"` requires `writes`")
+                .help("add a key such as writes = { topic = \"results\" }"));
         }
         (_, false) if is_transactional => {
             return Err(consumer.bad("a `transactional.id` in `writes` requires `commit = \"transaction\"`"));

@@ -62,8 +62,7 @@ impl ClientNames {
         // Reserve the explicit numbers first. The other clients receive the remaining numbers.
         let numbered = numbered(root)?;
         let mut free = (1..=u16::MAX).filter(|number| numbered.binary_search_by_key(number, |(other, _)| *other).is_err());
-        let mut next =
-            |table: &ReadTable<'_>| free.next().map(ProcessId::Client).ok_or_else(|| table.bad("too many clients"));
+        let mut next = |table: &ReadTable<'_>| free.next().map(ProcessId::Client).ok_or_else(|| table.bad("too many clients"));
         for (list, spec) in [("producers", &PRODUCER), ("consumers", &CONSUMER)] {
             for table in root.tables(list, spec)? {
                 let item = table.need("id");
@@ -102,9 +101,9 @@ impl ClientNames {
         let count = clients.all.len();
         // The simulator indexes processes by number, so the numbers must not have gaps.
         match numbered.iter().find(|(number, _)| usize::from(*number) > count) {
-            Some((number, item)) => {
-                Err(item.bad(format!("client number {number} is out of range: the number of clients is {count}, including the admin client")))
-            }
+            Some((number, item)) => Err(item.bad(format!(
+                "client number {number} is out of range: the number of clients is {count}, including the admin client"
+            ))),
             None => Ok(clients),
         }
     }

@@ -118,7 +118,9 @@ fn racks(table: &ReadTable<'_>, key: &str, count: u16, what: &str) -> Read<Vec<S
         let name = member.text()?;
         let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-' | '.');
         if name.is_empty() || !name.chars().all(is_legal) {
-            return Err(member.bad(format!("`{name}` is not a valid rack name")).help("use only letters, digits, `_`, `-` and `.`"));
+            return Err(member
+                .bad(format!("`{name}` is not a valid rack name"))
+                .help("use only letters, digits, `_`, `-` and `.`"));
         }
         racks.push(name.to_owned());
     }

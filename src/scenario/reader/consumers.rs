@@ -175,9 +175,10 @@ impl<'a> Reads<'a> {
         let given: Vec<_> = [&assign, &topics, &pattern].into_iter().flatten().collect();
         // Kafka also treats these three options as mutually exclusive (`SubscriptionState`).
         if let [first, second, ..] = given[..] {
-            return Err(
-                second.bad(format!("`assign`, `topics` and `pattern` are mutually exclusive, but this consumer already has `{}`", first.key))
-            );
+            return Err(second.bad(format!(
+                "`assign`, `topics` and `pattern` are mutually exclusive, but this consumer already has `{}`",
+                first.key
+            )));
         }
         if given.is_empty() && !table.has("do") {
             let wrong = table.bad("this consumer has nothing to read");

@@ -13,8 +13,7 @@ use crate::scenario::reader::target::{AllowedTargets, side, side_text, target};
 use crate::time::Duration;
 
 /// The description of the file syntax, for the schema.
-pub(in crate::scenario) const FILE_FORM: &str =
-    "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log directory (d1). \
+pub(in crate::scenario) const FILE_FORM: &str = "The affected files, given as a partition (orders-0), a file name (quorum-state) or a log directory (d1). \
      `lose-file` also accepts one kind of file in a partition (orders-0/index).";
 
 /// The values of `fault`, in the order of [`FAULTS`].
@@ -119,9 +118,9 @@ fn file(item: &KeyItem<'_>, scope: &NamesInScope) -> Read<FileSpec> {
     }
     match kind(item, text)? {
         FileKind::Named(name) => Ok(FileSpec::Named(name)),
-        FileKind::Segment | FileKind::OffsetIndex | FileKind::TimeIndex => {
-            Err(item.bad(format!("`{text}` files belong to a specific partition")).help(format!("add the partition, as in `orders-0/{text}`")))
-        }
+        FileKind::Segment | FileKind::OffsetIndex | FileKind::TimeIndex => Err(item
+            .bad(format!("`{text}` files belong to a specific partition"))
+            .help(format!("add the partition, as in `orders-0/{text}`"))),
     }
 }
 

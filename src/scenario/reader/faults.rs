@@ -121,7 +121,9 @@ fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<(When, String)> {
     let wait = table.get("delay-after");
     match (table.get("at"), table.get("after")) {
         (Some(_), Some(item)) => Err(item.bad("`at` and `after` are mutually exclusive")),
-        (None, None) => Err(table.bad("a fault requires `at` or `after`").help("add a key such as at = \"1.2s\" or after = \"p1 ack 2\"")),
+        (None, None) => {
+            Err(table.bad("a fault requires `at` or `after`").help("add a key such as at = \"1.2s\" or after = \"p1 ack 2\""))
+        }
         (Some(item), None) => match wait {
             Some(wait) => Err(wait.bad("`delay-after` requires `after`")),
             None => Ok((When::At(scope.moment(&item)?), item.written().to_owned())),

@@ -61,7 +61,9 @@ fn moment(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<MomentSpec> {
 fn when(table: &ReadTable<'_>, scope: &NamesInScope) -> Read<When> {
     match (table.get("at"), table.get("after")) {
         (Some(_), Some(item)) => Err(item.bad("`at` and `after` are mutually exclusive")),
-        (None, None) => Err(table.bad("a guide stop requires `at` or `after`").help("add a key such as at = \"1.2s\" or after = \"p1 ack 2\"")),
+        (None, None) => {
+            Err(table.bad("a guide stop requires `at` or `after`").help("add a key such as at = \"1.2s\" or after = \"p1 ack 2\""))
+        }
         (Some(item), None) => Ok(When::At(scope.moment(&item)?)),
         (None, Some(item)) => Ok(When::After(trigger(&item, scope)?, Duration::ZERO)),
     }
@@ -71,7 +73,9 @@ fn question(table: &ReadTable<'_>, scope: &NamesInScope, when: &When) -> Read<Op
     let (by, text, settings) = (table.get("by"), table.get("question"), table.get("try"));
     let Some(ask) = table.get("ask") else {
         return match by.or(text).or(settings) {
-            Some(item) => Err(item.bad(format!("`{}` requires `ask`", item.key)).help("add a key such as ask = \"leader of orders-0\"")),
+            Some(item) => {
+                Err(item.bad(format!("`{}` requires `ask`", item.key)).help("add a key such as ask = \"leader of orders-0\""))
+            }
             None => Ok(None),
         };
     };

@@ -103,7 +103,9 @@ fn only(table: &ReadTable<'_>) -> Read<(Option<MessageSpec>, String)> {
     let responses = table.get("responses");
     let Some(item) = table.get("api") else {
         return match responses {
-            Some(item) => Err(item.bad("`responses` requires `api`").help("for example, use api = \"alter-partition\", responses = true")),
+            Some(item) => {
+                Err(item.bad("`responses` requires `api`").help("for example, use api = \"alter-partition\", responses = true"))
+            }
             None => Ok((None, String::new())),
         };
     };

@@ -81,7 +81,9 @@ fn replica(item: &KeyItem<'_>, scope: &NamesInScope, words: &[&str]) -> Read<Opt
     match words {
         [] => Ok(None),
         ["on", name] => broker(item, scope, name).map(Some),
-        _ => Err(item.bad(format!("`{}` is not a replica", words.join(" "))).help("use a suffix such as `on b2`, or omit it to select the leader")),
+        _ => Err(item
+            .bad(format!("`{}` is not a replica", words.join(" ")))
+            .help("use a suffix such as `on b2`, or omit it to select the leader")),
     }
 }
 

@@ -85,8 +85,10 @@ fn cluster_name(file: &ScenarioFile, taken: Option<(&str, &str)>) -> Read<String
         match taken.filter(|(other, _)| *other == name) {
             Some((_, other)) => {
                 let wrong = item.bad(format!("the cluster in {other} is also named `{name}`"));
-                Err(wrong.help("give the clusters different names, such as name = \"west\" and name = \"east\", so that commands and faults \
-                 can refer to them"))
+                Err(wrong.help(
+                    "give the clusters different names, such as name = \"west\" and name = \"east\", so that commands and faults \
+                 can refer to them",
+                ))
             }
             None => Ok(name),
         }

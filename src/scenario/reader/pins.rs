@@ -91,7 +91,9 @@ fn parse(scope: &NamesInScope, text: &str) -> Result<Pin, PinError> {
     let (mut what, mut nth) = (None, None);
     for word in words {
         let slot = if let Some(count) = word.strip_prefix('#') {
-            let count = count.parse::<u32>().map_err(|_| (format!("`{word}` is not a valid occurrence: occurrences are numbered from `#0`"), form()))?;
+            let count = count
+                .parse::<u32>()
+                .map_err(|_| (format!("`{word}` is not a valid occurrence: occurrences are numbered from `#0`"), form()))?;
             nth.replace(count).map(u64::from)
         } else {
             what.replace(about(kind, word)?)
@@ -123,8 +125,7 @@ fn number(scope: &NamesInScope, name: &str) -> Result<u32, PinError> {
     if name == WORLD {
         return Ok(Subject::number(ProcessId::World));
     }
-    let process =
-        scope.process_named(name).ok_or_else(|| (format!("unknown process `{name}`"), scope.known_processes(name)))?;
+    let process = scope.process_named(name).ok_or_else(|| (format!("unknown process `{name}`"), scope.known_processes(name)))?;
     Ok(Subject::number(process))
 }
 
@@ -165,7 +166,9 @@ fn about(kind: ChoiceKind, word: &str) -> Result<u64, PinError> {
         let near = nearest(request, MESSAGE_WORDS.iter().copied()).map(|name| format!("did you mean `{name}`?"));
         (
             format!("unknown message type `{word}`"),
-            near.unwrap_or_else(|| format!("the valid message types are {}, each optionally followed by `-response`", MESSAGE_WORDS.join(", "))),
+            near.unwrap_or_else(|| {
+                format!("the valid message types are {}, each optionally followed by `-response`", MESSAGE_WORDS.join(", "))
+            }),
         )
     })?;
     Ok(Subject::message(ProcessId::World, ProcessId::World, message, is_response).what)

@@ -27,8 +27,11 @@ pub(in crate::scenario) fn place(
         _ if in_brackets.is_none() => return Ok(None),
         _ => {
             let known: Vec<&str> = geography.places().collect();
-            let help =
-                if known.is_empty() { "define the region in [[regions]]".to_owned() } else { format!("the valid names are {}", known.join(", ")) };
+            let help = if known.is_empty() {
+                "define the region in [[regions]]".to_owned()
+            } else {
+                format!("the valid names are {}", known.join(", "))
+            };
             return Err(item.bad(format!("unknown region `{name}`")).help(help));
         }
     };

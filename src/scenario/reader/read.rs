@@ -302,7 +302,9 @@ fn name(root: &ReadTable<'_>) -> Read<String> {
     if !name.is_empty() && name.chars().all(is_legal) {
         return Ok(name.to_owned());
     }
-    Err(item.bad(format!("`{name}` is not a valid scenario name")).help("use only lowercase letters, digits and `-`, as in lost-ack"))
+    Err(item
+        .bad(format!("`{name}` is not a valid scenario name"))
+        .help("use only lowercase letters, digits and `-`, as in lost-ack"))
 }
 
 fn kind(root: &ReadTable<'_>, expect: &Expectation) -> Read<ScenarioKind> {

@@ -26,7 +26,9 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
     let line = root.get("line").map(|item| line(root, &item, scope)).transpose()?;
     let tables = root.tables("regions", &REGION)?;
     if let Some(table) = tables.get(REGIONS_MAX) {
-        return Err(table.bad(format!("too many regions ({})", tables.len())).help(format!("a run can have at most {REGIONS_MAX} regions")));
+        return Err(table
+            .bad(format!("too many regions ({})", tables.len()))
+            .help(format!("a run can have at most {REGIONS_MAX} regions")));
     }
     let mut geography = Geography { regions: Vec::new(), line };
     for table in &tables {
@@ -43,7 +45,9 @@ pub(in crate::scenario) fn geography(root: &ReadTable<'_>, scope: &NamesInScope)
     require_distances(&tables, &geography)?;
     if let Some(server) = scope.servers().find(|server| geography.region_of(*server).is_none()) {
         let wrong = first.need("machines").bad(format!("`{server}` does not belong to any region"));
-        return Err(wrong.help(format!("add \"{server}\" to the `machines` of a region; if a scenario has regions, every server must belong to one")));
+        return Err(wrong.help(format!(
+            "add \"{server}\" to the `machines` of a region; if a scenario has regions, every server must belong to one"
+        )));
     }
     add_other_clients(&mut geography, scope);
     Ok(geography)
@@ -75,8 +79,10 @@ pub(in crate::scenario) fn place_name(item: &KeyItem<'_>, what: &str) -> Read<St
     let is_legal = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '-');
     if !name.starts_with(|letter: char| letter.is_ascii_alphabetic()) || !name.chars().all(is_legal) || name.len() > NAME_MAX {
         let wrong = item.bad(format!("`{name}` is not a valid {what} name"));
-        return Err(wrong.help(format!("a name starts with a letter, followed by letters, digits, `_` or `-`, and has at most {NAME_MAX} characters, \
-         such as west or eu-1")));
+        return Err(wrong.help(format!(
+            "a name starts with a letter, followed by letters, digits, `_` or `-`, and has at most {NAME_MAX} characters, \
+         such as west or eu-1"
+        )));
     }
     if is_reserved(name) || is_like_server(name) {
         let wrong = item.bad(format!("`{name}` is reserved as a fault target"));
@@ -110,10 +116,14 @@ fn region(table: &ReadTable<'_>, known: &Geography, scope: &NamesInScope) -> Rea
         return Err(item.bad(format!("duplicate region name `{name}`")).help("list all machines of a region in one table"));
     }
     if known.line.as_ref().is_some_and(|line| line.to == name) {
-        return Err(item.bad(format!("`{name}` is already the name of the other cluster")).help("give the region a different name"));
+        return Err(item
+            .bad(format!("`{name}` is already the name of the other cluster"))
+            .help("give the region a different name"));
     }
     if scope.process_named(&name).is_some() || scope.clients_of_table(&name).is_some() {
-        return Err(item.bad(format!("`{name}` is already the name of a client")).help("give the region a different name, because faults can target both clients and regions"));
+        return Err(item
+            .bad(format!("`{name}` is already the name of a client"))
+            .help("give the region a different name, because faults can target both clients and regions"));
     }
     let list = table.need("machines");
     let items = list.items()?;
@@ -160,7 +170,9 @@ fn refuse_racks(root: &ReadTable<'_>) -> Read<()> {
     }
     let network = root.get("network").map(|item| item.table(&NETWORK)).transpose()?;
     match network.and_then(|network| network.get("between")) {
-        Some(item) => Err(item.bad("`between` and [[regions]] are mutually exclusive").help("set `distance` on the regions instead")),
+        Some(item) => {
+            Err(item.bad("`between` and [[regions]] are mutually exclusive").help("set `distance` on the regions instead"))
+        }
         None => Ok(()),
     }
 }
@@ -210,7 +222,9 @@ fn check_other(own: &str, entry: &TableEntry<'_>, geography: &Geography) -> Read
 fn distance(item: &KeyItem<'_>) -> Read<Duration> {
     let distance = item.time()?;
     if distance > DISTANCE_MAX {
-        return Err(item.bad("a distance must be at most 10s").help("a distance is a round-trip time, which is about \"70ms\" across a continent"));
+        return Err(item
+            .bad("a distance must be at most 10s")
+            .help("a distance is a round-trip time, which is about \"70ms\" across a continent"));
     }
     Ok(distance)
 }

@@ -180,7 +180,9 @@ impl NamesInScope {
         let parts = text.rsplit_once('-').and_then(|(topic, number)| Some((topic, number.parse::<u32>().ok()?)));
         let Some((topic, partition)) = parts else {
             if self.topics.iter().any(|(name, _)| name == text) {
-                return Err(item.bad(format!("`{text}` is a topic, not a partition")).help(format!("add a partition number, as in `{text}-0`")));
+                return Err(item
+                    .bad(format!("`{text}` is a topic, not a partition"))
+                    .help(format!("add a partition number, as in `{text}-0`")));
             }
             return Err(self.no_topic(item, text));
         };

@@ -40,7 +40,9 @@ pub(in crate::scenario) fn users(root: &ReadTable<'_>, settings: &Settings<'_>, 
         let user = UserSpec { name: name.to_owned(), is_super: over.or("super", false, |item| item.truth())?, acls };
         table.close();
         if user.is_super && name == WILDCARD {
-            return Err(item.bad("`super.users` does not support the wildcard `*`").help("grant the permissions explicitly, as in acls = [\"all topic *\", \"all group *\"]"));
+            return Err(item
+                .bad("`super.users` does not support the wildcard `*`")
+                .help("grant the permissions explicitly, as in acls = [\"all topic *\", \"all group *\"]"));
         }
         if user.is_super {
             let separator = if config.super_users.is_empty() { "" } else { ";" };
@@ -72,8 +74,10 @@ fn user_name<'n>(item: &KeyItem<'_>, name: &'n str) -> Read<&'n str> {
         return Ok(name);
     }
     let wrong = item.bad(format!("`{name}` is not a valid user name"));
-    Err(wrong.help(format!("a name starts with a letter, followed by letters, digits, `_`, `-` or `.`, has at most {NAME_MAX} characters \
-     and omits the `User:` prefix")))
+    Err(wrong.help(format!(
+        "a name starts with a letter, followed by letters, digits, `_`, `-` or `.`, has at most {NAME_MAX} characters \
+     and omits the `User:` prefix"
+    )))
 }
 
 fn rights(item: &KeyItem<'_>, user: &str, allows: bool) -> Read<Vec<Acl>> {
@@ -112,8 +116,8 @@ fn right(item: &KeyItem<'_>, words: &[&str], user: &str, allows: bool) -> Read<V
     let known = || kind.operations().iter().copied().chain([Operation::All]);
     let acl = |word: &str| {
         let operation = known().find(|operation| operation.word() == word);
-        let operation = operation
-            .ok_or_else(|| unknown(item, &format!("{} operation", kind.word()), word, known().map(Operation::word)))?;
+        let operation =
+            operation.ok_or_else(|| unknown(item, &format!("{} operation", kind.word()), word, known().map(Operation::word)))?;
         Ok(Acl {
             kind,
             name: name.to_owned(),
@@ -180,7 +184,11 @@ pub(in crate::scenario) fn security(root: &ReadTable<'_>, scope: &NamesInScope, 
         let over = TableOverlay::new(&CERTIFICATE, Some(&table), "", &given)?;
         let bound = |item: &KeyItem<'_>| {
             let us = item.shift()?;
-            if us.abs() <= VALIDITY_MAX { Ok(us) } else { Err(item.bad(format!("`{}` must be within 100 years of the start of the run", item.key))) }
+            if us.abs() <= VALIDITY_MAX {
+                Ok(us)
+            } else {
+                Err(item.bad(format!("`{}` must be within 100 years of the start of the run", item.key)))
+            }
         };
         let validity = Validity {
             from_us: over.or("from", -Validity::USUAL_US, bound)?,
@@ -234,7 +242,9 @@ pub(in crate::scenario) fn fault(item: &KeyItem<'_>, scope: &NamesInScope) -> Re
         _ => {
             let words: Vec<&str> = written.split_whitespace().collect();
             let Some((user, words)) = words.split_first().filter(|(_, words)| words.len() > 1) else {
-                return Err(item.bad("`revoke` requires a user and a permission").help("use a value such as revoke = \"shop write topic orders\""));
+                return Err(item
+                    .bad("`revoke` requires a user and a permission")
+                    .help("use a value such as revoke = \"shop write topic orders\""));
             };
             let acls = right(item, words, user_name(item, user)?, true)?;
             // Revoking a missing ACL would delete nothing, and ending the fault would then grant a permission that never existed.

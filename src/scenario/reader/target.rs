@@ -50,9 +50,10 @@ pub(in crate::scenario) fn target(scope: &NamesInScope, item: &KeyItem<'_>, want
         (AllowedTargets::Named | AllowedTargets::Down, Target::Role(_)) => {
             Some((format!("`{text}` is a role, but a process that is down has no role"), "use the name of the process"))
         }
-        (AllowedTargets::One, Target::Role(role)) if role.is_of_several() => {
-            Some((format!("`{}` must be a single process, but `{text}` may select several", item.key), "use a process name or a role that selects one process, such as `follower(…)`"))
-        }
+        (AllowedTargets::One, Target::Role(role)) if role.is_of_several() => Some((
+            format!("`{}` must be a single process, but `{text}` may select several", item.key),
+            "use a process name or a role that selects one process, such as `follower(…)`",
+        )),
         (AllowedTargets::Server | AllowedTargets::Named, Target::Process(ProcessId::Client(_))) => {
             Some((format!("`{text}` is a client and has no disk"), "use `crash`, which works for any process"))
         }
@@ -119,7 +120,9 @@ fn read(scope: &NamesInScope, item: &KeyItem<'_>, text: &str) -> Read<Target> {
     }
     let Some((role, rest)) = text.split_once('(') else {
         if OF_PARTITION.contains(&text) {
-            return Err(item.bad(format!("the role `{text}` requires a partition")).help(format!("use a target such as `{text}(orders-0)`")));
+            return Err(item
+                .bad(format!("the role `{text}` requires a partition"))
+                .help(format!("use a target such as `{text}(orders-0)`")));
         }
         if let Some(place) = nearest(text, scope.geography.places()) {
             return Err(item.bad(format!("unknown process or region `{text}`")).help(format!("did you mean `{place}`?")));

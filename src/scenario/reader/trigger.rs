@@ -124,10 +124,9 @@ fn isr(item: &KeyItem<'_>, scope: &NamesInScope, members: &str) -> Read<BrokerSe
     let mut isr = BrokerSet::EMPTY;
     for member in members.split([',', ' ']).filter(|member| !member.is_empty()) {
         let digits = member.strip_prefix('b').unwrap_or(member);
-        let broker = digits
-            .parse()
-            .map(BrokerId)
-            .map_err(|_| item.bad(format!("`{member}` is not a broker ID")).help("use a trigger such as \"isr of orders-0 is 1,2\""))?;
+        let broker = digits.parse().map(BrokerId).map_err(|_| {
+            item.bad(format!("`{member}` is not a broker ID")).help("use a trigger such as \"isr of orders-0 is 1,2\"")
+        })?;
         if !scope.broker_ids().contains(&broker) {
             return Err(item.bad(format!("broker {} does not exist", broker.0)).help(scope.known_processes(member)));
         }

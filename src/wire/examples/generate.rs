@@ -140,7 +140,10 @@ fn main() -> Outcome<()> {
     }
     writeln!(out, "\npub mod group_records {{\n    use crate::codec::Uuid;\n    use bytes::Bytes;\n\n    structs! {{")?;
     for name in GROUP_RECORDS {
-        let record = messages.iter().find(|message| text(&message["name"]) == *name).ok_or("a group record has no definition; unzip the group coordinator JAR into the same directory")?;
+        let record = messages
+            .iter()
+            .find(|message| text(&message["name"]) == *name)
+            .ok_or("a group record has no definition; unzip the group coordinator JAR into the same directory")?;
         write_message(record, &mut out)?;
     }
     writeln!(out, "    }}\n}}")?;

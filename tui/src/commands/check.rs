@@ -32,7 +32,10 @@ impl CheckTrace {
             return history::check(&self.trace, JudgeOptions { write_order: self.ww_deps }, self.json);
         }
         if self.ww_deps {
-            return Err(Problem::with_help("--ww-deps applies only to Jepsen histories", "the name of a history file must end in .edn"));
+            return Err(Problem::with_help(
+                "--ww-deps applies only to Jepsen histories",
+                "the name of a history file must end in .edn",
+            ));
         }
         let trace = source::read_trace(&self.trace)?;
         let scenario = source::scenario_of(&trace)?;

@@ -46,7 +46,10 @@ pub(super) fn print(recorded: &RecordedRun, name: &str) -> Result<ExitVerdict, P
         output::line(&format!("{:>10}  {:>3}  {bar}", moment.at.to_string(), moment.failing))?;
     }
     let Some((from, to)) = decided else {
-        return output::line("The violation was inevitable from the start: the scenario causes it regardless of the random choices.").map(|()| ExitVerdict::Met);
+        return output::line(
+            "The violation was inevitable from the start: the scenario causes it regardless of the random choices.",
+        )
+        .map(|()| ExitVerdict::Met);
     };
     output::line("\nThe violation became inevitable here:")?;
     let names = trace.names();

@@ -108,7 +108,10 @@ impl Export {
         let moves = (self.to.is_some() || !self.only.is_empty()) && self.format == ExportForm::Svg;
         if self.to.is_some() && !moves && self.format.still().is_some() {
             let help = "omit --to, or export several frames with --format cast or --format svg";
-            return Err(Problem::with_help("--to cannot be used with this format, which contains only the frame selected by --from", help));
+            return Err(Problem::with_help(
+                "--to cannot be used with this format, which contains only the frame selected by --from",
+                help,
+            ));
         }
         if !self.only.is_empty() && !moves && self.format.still().is_some() {
             let help = "select a single frame with --from";
@@ -167,7 +170,9 @@ impl Export {
             None => None,
             Some(text) => {
                 let place = text.rsplit_once('@').and_then(|(name, offset)| Some((name, offset.parse().ok()?)));
-                let (name, offset) = place.ok_or_else(|| Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1")))?;
+                let (name, offset) = place.ok_or_else(|| {
+                    Problem::new(format!("invalid record `{text}`: expected a partition and an offset, such as orders-0@1"))
+                })?;
                 watch::choose_partition(&mut model, Some(name))?;
                 Some(Offset(offset))
             }
@@ -234,7 +239,10 @@ fn beats(model: &Model, from: Step, to: Step) -> Result<Vec<Step>, Problem> {
         let near = [first.checked_sub(1), Some(end)].into_iter().flatten().filter_map(|index| all.get(index));
         let near: Vec<String> = near.map(|beat| beat.0.to_string()).collect();
         let help = format!("the nearest key events are at these steps: {}", near.join(", "));
-        return Err(Problem::with_help(format!("there are no key events to record between step {} and step {}", from.0, to.0), help));
+        return Err(Problem::with_help(
+            format!("there are no key events to record between step {} and step {}", from.0, to.0),
+            help,
+        ));
     }
     if beats.len() > BEATS_MAX {
         let last = beats.get(BEATS_MAX - 1).map_or(to, |beat| *beat);

@@ -9,12 +9,56 @@ A run is determined by its scenario and its seed, so every failure can be replay
 
 /// The heading of each task, with the name and summary of its commands. The full help of a command is the doc comment of its type.
 const TASKS: [(&str, &[(&str, &str)]); 6] = [
-("Learn Kafka", &[("book", "Read the book"), ("learn", "Take the course, with automatically graded exercises"), ("museum", "Replay well-known Kafka failures, with and without their fixes"), ("shell", "Use Kafka's command-line tools on three simulated brokers")]),
-("Run a scenario", &[("run", "Run a scenario and report what happened"), ("watch", "Step through a run in the terminal, forward and backward"), ("open", "Step through a run in the browser"), ("schema", "Print the JSON Schema of the scenario format")]),
-("Test an application", &[("test", "Run your application under faults and check its records"), ("serve", "Start a cluster that real Kafka clients can connect to"), ("replay", "Replay a session of `serve` or `test` without the applications")]),
-("Search for failures", &[("explore", "Run a scenario with many seeds and list the distinct failures"), ("merge", "Combine the results of searches from several machines"), ("shrink", "Reduce a failing run to a minimal scenario")]),
-("Investigate a run", &[("explain", "Print the chain of events that caused a step"), ("dump", "Print a broker's segments, indexes and checkpoints at a step"), ("export", "Export a run as an image, an animation or a Perfetto trace")]),
-("Check and compare runs", &[("check", "Check a saved trace or a Jepsen history"), ("diff", "Print the first event at which two traces differ"), ("verify", "Verify that a scenario runs deterministically")]),
+    (
+        "Learn Kafka",
+        &[
+            ("book", "Read the book"),
+            ("learn", "Take the course, with automatically graded exercises"),
+            ("museum", "Replay well-known Kafka failures, with and without their fixes"),
+            ("shell", "Use Kafka's command-line tools on three simulated brokers"),
+        ],
+    ),
+    (
+        "Run a scenario",
+        &[
+            ("run", "Run a scenario and report what happened"),
+            ("watch", "Step through a run in the terminal, forward and backward"),
+            ("open", "Step through a run in the browser"),
+            ("schema", "Print the JSON Schema of the scenario format"),
+        ],
+    ),
+    (
+        "Test an application",
+        &[
+            ("test", "Run your application under faults and check its records"),
+            ("serve", "Start a cluster that real Kafka clients can connect to"),
+            ("replay", "Replay a session of `serve` or `test` without the applications"),
+        ],
+    ),
+    (
+        "Search for failures",
+        &[
+            ("explore", "Run a scenario with many seeds and list the distinct failures"),
+            ("merge", "Combine the results of searches from several machines"),
+            ("shrink", "Reduce a failing run to a minimal scenario"),
+        ],
+    ),
+    (
+        "Investigate a run",
+        &[
+            ("explain", "Print the chain of events that caused a step"),
+            ("dump", "Print a broker's segments, indexes and checkpoints at a step"),
+            ("export", "Export a run as an image, an animation or a Perfetto trace"),
+        ],
+    ),
+    (
+        "Check and compare runs",
+        &[
+            ("check", "Check a saved trace or a Jepsen history"),
+            ("diff", "Print the first event at which two traces differ"),
+            ("verify", "Verify that a scenario runs deterministically"),
+        ],
+    ),
 ];
 
 /// Replaces clap's flat list of commands with a list for each task.

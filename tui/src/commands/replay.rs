@@ -29,7 +29,10 @@ impl ReplaySession {
         }
         let Some(step) = difference else {
             let end = trace.events.last().map(|event| event.at).unwrap_or_default();
-            output::line(&format!("PASSED: the replay produced the same {} events in {end} of simulated time.", trace.events.len()))?;
+            output::line(&format!(
+                "PASSED: the replay produced the same {} events in {end} of simulated time.",
+                trace.events.len()
+            ))?;
             return Ok(ExitVerdict::Met);
         };
         output::line(&format!("FAILED: the replay differs from the session at step {}. The replay produced this event:", step.0))?;

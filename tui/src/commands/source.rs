@@ -295,9 +295,14 @@ pub(crate) fn seed(text: &str) -> Result<u64, String> {
 
 /// Parses a range of seeds written as `A..B`, which excludes `B`.
 pub(crate) fn seeds(text: &str) -> Result<std::ops::Range<u64>, String> {
-    let (from, to) = text.split_once("..").ok_or_else(|| format!("invalid seed range `{text}`: expected A..B, where B is excluded"))?;
+    let (from, to) =
+        text.split_once("..").ok_or_else(|| format!("invalid seed range `{text}`: expected A..B, where B is excluded"))?;
     let range = seed(from)?..seed(to)?;
-    if range.is_empty() { Err(format!("the range `{text}` is empty: in A..B, B is excluded and must be greater than A")) } else { Ok(range) }
+    if range.is_empty() {
+        Err(format!("the range `{text}` is empty: in A..B, B is excluded and must be greater than A"))
+    } else {
+        Ok(range)
+    }
 }
 
 fn setting(text: &str) -> Result<(String, String), String> {

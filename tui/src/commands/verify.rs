@@ -33,7 +33,10 @@ impl Verify {
             let expected = hash(&scenario, HostKind::Plain, seed);
             for host in hosts.iter().copied().filter(|host| *host != HostKind::Plain) {
                 if hash(&scenario, host, seed) != expected {
-                    output::line(&format!("FAILED: with seed {seed:#x}, the hosts plain and {} produce different runs", host.name()))?;
+                    output::line(&format!(
+                        "FAILED: with seed {seed:#x}, the hosts plain and {} produce different runs",
+                        host.name()
+                    ))?;
                     let traces = [HostKind::Plain, host].map(|host| Trial::of(&scenario).host(host).run(seed).trace);
                     if let [Some(left), Some(right)] = &traces {
                         diff::print(left, right)?;
@@ -43,7 +46,9 @@ impl Verify {
             }
             let other = self.hash_in_another_process(seed)?;
             if other != format!("{expected:016x}") {
-                output::line(&format!("FAILED: with seed {seed:#x}, the hash is {expected:016x} in this process but {other} in a second process"))?;
+                output::line(&format!(
+                    "FAILED: with seed {seed:#x}, the hash is {expected:016x} in this process but {other} in a second process"
+                ))?;
                 return Ok(ExitVerdict::NotMet);
             }
         }

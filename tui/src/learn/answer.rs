@@ -6,7 +6,7 @@ use std::ops::Range;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 use tribunal::config::nearest;
-use tribunal::scenario::{ScenarioError, Scenario};
+use tribunal::scenario::{Scenario, ScenarioError};
 
 use super::exercise::Exercise;
 use super::shop;
@@ -191,10 +191,16 @@ fn help_for_key(exercise: &Exercise, key: &str) -> String {
 fn because(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<String, ScenarioError> {
     match entry.value {
         DeValue::String(text) if text.chars().count() <= REASON_MAX => Ok(text.split_whitespace().collect::<Vec<_>>().join(" ")),
-        DeValue::String(_) => {
-            Err(source.mistake(&entry.span, format!("`because` is longer than {REASON_MAX} characters"), "two sentences are enough"))
-        }
-        _ => Err(source.mistake(&entry.span, "`because` must be a string", "for example: because = \"the leader waits for the followers\"")),
+        DeValue::String(_) => Err(source.mistake(
+            &entry.span,
+            format!("`because` is longer than {REASON_MAX} characters"),
+            "two sentences are enough",
+        )),
+        _ => Err(source.mistake(
+            &entry.span,
+            "`because` must be a string",
+            "for example: because = \"the leader waits for the followers\"",
+        )),
     }
 }
 
@@ -204,8 +210,9 @@ fn whole(entry: &WrittenKey<'_>) -> Option<u64> {
 }
 
 fn said(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, ScenarioError> {
-    whole(entry)
-        .ok_or_else(|| source.mistake(&entry.span, format!("`{}` must be a non-negative integer", entry.key), "write the number without quotes"))
+    whole(entry).ok_or_else(|| {
+        source.mistake(&entry.span, format!("`{}` must be a non-negative integer", entry.key), "write the number without quotes")
+    })
 }
 
 fn seed(source: StudentText<'_>, entry: &WrittenKey<'_>) -> Result<u64, ScenarioError> {
@@ -220,7 +227,11 @@ fn settings(
 ) -> Result<Vec<(String, String)>, ScenarioError> {
     let DeValue::Table(given) = table.value else {
         let example = exercise.may.set.first().map_or("", String::as_str);
-        return Err(source.mistake(&table.span, "`set` must be a table", format!("write a [set] line, followed by {example:?} = …")));
+        return Err(source.mistake(
+            &table.span,
+            "`set` must be a table",
+            format!("write a [set] line, followed by {example:?} = …"),
+        ));
     };
     let mut settings: Vec<(String, String)> = Vec::new();
     for entry in entries(given) {
@@ -230,7 +241,9 @@ fn settings(
             let is_split = matches!(entry.value, DeValue::Table(_));
             let all = exercise.may.set.iter().map(String::as_str);
             let help = match nearest(entry.key, all.clone()) {
-                _ if exercise.may.say.as_deref() == Some(entry.key) => "this key is not a setting; move it above the [set] line".to_owned(),
+                _ if exercise.may.say.as_deref() == Some(entry.key) => {
+                    "this key is not a setting; move it above the [set] line".to_owned()
+                }
                 _ if is_split => format!("write the whole key in quotes: {:?}", all.clone().next().unwrap_or_default()),
                 Some(meant) => format!("did you mean `{meant}`?"),
                 None => format!("you can change {}", all.collect::<Vec<_>>().join(", ")),
@@ -265,7 +278,11 @@ fn faults(
         return Err(source.mistake(&list.key_span, "`faults` must be a list of tables", help));
     };
     if tables.len() > FAULTS_MAX {
-        return Err(source.mistake(&list.key_span, format!("an answer can have at most {FAULTS_MAX} faults"), "this exercise needs only a few faults"));
+        return Err(source.mistake(
+            &list.key_span,
+            format!("an answer can have at most {FAULTS_MAX} faults"),
+            "this exercise needs only a few faults",
+        ));
     }
     let mut faults = Vec::new();
     let kinds = exercise.may.faults.iter().map(|kind| format!("`{kind}`")).collect::<Vec<_>>().join(" or ");
@@ -306,6 +323,10 @@ fn check_fault(source: StudentText<'_>, exercise: &Exercise, kinds: &str, entry:
     if is_one {
         Ok(())
     } else {
-        Err(source.mistake(&entry.span, "in this exercise, a fault must target exactly one process", "add a separate fault for each process"))
+        Err(source.mistake(
+            &entry.span,
+            "in this exercise, a fault must target exactly one process",
+            "add a separate fault for each process",
+        ))
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use tribunal::config::nearest;
-use tribunal::scenario::{ScenarioError, Scenario, embedded};
+use tribunal::scenario::{Scenario, ScenarioError, embedded};
 
 use super::grade::first_seed;
 use super::shop::{self, ShopPiece};
@@ -216,7 +216,9 @@ impl Exercise {
     pub fn earlier(&self) -> Vec<(u32, Self)> {
         let asked = |(name, text, harness): &File| {
             let course = name.strip_prefix(self.id)?.strip_prefix('.')?;
-            let course = course.parse().unwrap_or_else(|_| panic!("exercises/earlier/{name}.toml: `{course}` is not a course version number"));
+            let course = course
+                .parse()
+                .unwrap_or_else(|_| panic!("exercises/earlier/{name}.toml: `{course}` is not a course version number"));
             Some((course, Self::built_in(&(self.id, text, harness), self.salt.as_deref())))
         };
         EARLIER.iter().filter_map(asked).collect()
@@ -231,7 +233,8 @@ impl Exercise {
 
     /// Returns the exercise's unmodified built-in scenario.
     pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        let (name, text) = embedded(&self.story).unwrap_or_else(|| panic!("{}: unknown built-in scenario `{}`", self.id, self.story));
+        let (name, text) =
+            embedded(&self.story).unwrap_or_else(|| panic!("{}: unknown built-in scenario `{}`", self.id, self.story));
         Scenario::read(text, &format!("{name}.toml"))
     }
 

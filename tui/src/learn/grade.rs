@@ -8,7 +8,7 @@ use tribunal::check::{self, Account, Claim, Status};
 use tribunal::choice::Luck;
 use tribunal::guide::Guide;
 use tribunal::ids::{ProcessId, Step};
-use tribunal::scenario::{Expectation, Functions, ScenarioError, RuleBlock, Scenario, embedded};
+use tribunal::scenario::{Expectation, Functions, RuleBlock, Scenario, ScenarioError, embedded};
 use tribunal::time::{Duration, Instant};
 use tribunal::trace::{Trace, TraceError};
 use tribunal::trial::explore::{Plan, explore};
@@ -206,7 +206,13 @@ fn judge_smallest(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, by: 
 
 /// Checks that the number in the answer equals the result of the query `ask` in a run with the answer's settings. A failure does
 /// not reveal the correct number.
-fn judge_said(exercise: &Exercise, goal: &Goal, answer: &StudentAnswer, ask: &str, first_seed: u64) -> Result<Judged, ScenarioError> {
+fn judge_said(
+    exercise: &Exercise,
+    goal: &Goal,
+    answer: &StudentAnswer,
+    ask: &str,
+    first_seed: u64,
+) -> Result<Judged, ScenarioError> {
     let key = exercise.may.say.as_deref().unwrap_or_default();
     let Some(said) = answer.said else {
         let miss = Miss { found: format!("your file has no line `{key} = …`"), why: goal.why.clone(), ..Miss::default() };
@@ -498,7 +504,12 @@ fn wait<'a>(goal: &Goal, account: &Account) -> Option<FoundFault<'a>> {
     let reads = || {
         let reader = account.readers.iter().find(|reader| too_long(reader.without_reads, goal.reads_wait_ms))?;
         let span = reader.without_reads;
-        let text = format!("{} had unread records in {} but consumed none for {}", reader.name, reader.longest_partition, in_ms(span.length));
+        let text = format!(
+            "{} had unread records in {} but consumed none for {}",
+            reader.name,
+            reader.longest_partition,
+            in_ms(span.length)
+        );
         Some(FoundFault { text, rule: None, where_from: EvidenceSource::Wait(None, span.from, span.length) })
     };
     writes.or_else(reads)

@@ -112,8 +112,7 @@ pub fn report(exercise: &Exercise, report: &Report) -> String {
     text.push('\n');
     if report.is_passed() {
         if report.is_of_earlier {
-            let asks =
-                "Passed an earlier version of this exercise, so your answer still counts. The exercise has changed since \
+            let asks = "Passed an earlier version of this exercise, so your answer still counts. The exercise has changed since \
                  then. To try the new version, run:";
             return text + &paragraphs(asks, "", "") + &format!("  tribunal learn reset {}\n", exercise.id);
         }

@@ -192,7 +192,10 @@ mod tests {
 
     #[test]
     fn a_link_may_use_the_former_name_of_randomness() {
-        assert_eq!(FrameLink::parse("00-tour?luck=seeded"), Ok(FrameLink::of_command("tribunal watch 00-tour --randomness seeded")));
+        assert_eq!(
+            FrameLink::parse("00-tour?luck=seeded"),
+            Ok(FrameLink::of_command("tribunal watch 00-tour --randomness seeded"))
+        );
     }
 
     #[test]

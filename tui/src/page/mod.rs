@@ -223,10 +223,7 @@ impl Page {
     pub fn answer(&mut self, request: &str) -> String {
         let reply = match serde_json::from_str(request) {
             Ok(request) => self.handle(request),
-            Err(error) => PageReply {
-                error: Some(PageError::new(format!("invalid request: {error}"))),
-                ..PageReply::default()
-            },
+            Err(error) => PageReply { error: Some(PageError::new(format!("invalid request: {error}"))), ..PageReply::default() },
         };
         serde_json::to_string(&reply).expect("a reply contains only strings and numbers")
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tribunal::choice::Luck;
 use tribunal::event::Event;
-use tribunal::scenario::{ScenarioError, Scenario, embedded};
+use tribunal::scenario::{Scenario, ScenarioError, embedded};
 use tribunal::trace::life;
 
 use super::PageError;

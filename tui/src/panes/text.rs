@@ -20,7 +20,13 @@ pub(super) struct StoryView;
 
 impl ScreenView for StoryView {
     fn text(&self) -> &'static ViewText {
-        &ViewText { name: "Story", option: "story", about: "The key events of the run as text", key: "Story: key events as text", symbols: SYMBOLS }
+        &ViewText {
+            name: "Story",
+            option: "story",
+            about: "The key events of the run as text",
+            key: "Story: key events as text",
+            symbols: SYMBOLS,
+        }
     }
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>) {

@@ -256,5 +256,8 @@ pub(super) fn check_group_id(group: &str) -> Result<(), CommandError> {
     if !group.is_empty() && !group.contains(char::is_whitespace) {
         return Ok(());
     }
-    Err(CommandError::new(ErrorCode::InvalidGroupId, format!("invalid group ID `{group}`: the ID must be non-empty and contain no whitespace")))
+    Err(CommandError::new(
+        ErrorCode::InvalidGroupId,
+        format!("invalid group ID `{group}`: the ID must be non-empty and contain no whitespace"),
+    ))
 }

@@ -121,7 +121,10 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         "consume",
         consume::read,
         &[
-            usage("consume TOPIC [--from-beginning] [--group G]", "reads to the end of the topic; a group resumes from committed offsets"),
+            usage(
+                "consume TOPIC [--from-beginning] [--group G]",
+                "reads to the end of the topic; a group resumes from committed offsets",
+            ),
             usage("consume TOPIC --partition N [--offset N] [--max-messages N]", "reads one partition"),
             usage("consume TOPIC --isolation-level read_committed", "skips records from open and aborted transactions"),
         ],
@@ -130,10 +133,7 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "start",
         members::read_start,
-        &[usage(
-            "start consumer [NAME] TOPIC --group G",
-            "starts a background consumer that prints records (or: consume … &)",
-        )],
+        &[usage("start consumer [NAME] TOPIC --group G", "starts a background consumer that prints records (or: consume … &)")],
     )
     .options(members::OPTIONS)
     .words(&["consumer"]),
@@ -150,7 +150,10 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         groups::read,
         &[
             usage("groups list [--state]", "lists all consumer groups"),
-            usage("groups describe GROUP [--members] [--state]", "shows a group's committed offsets and lag, its members, or its state"),
+            usage(
+                "groups describe GROUP [--members] [--state]",
+                "shows a group's committed offsets and lag, its members, or its state",
+            ),
             usage("groups delete GROUP", "deletes a group and its committed offsets"),
         ],
     )
@@ -189,7 +192,10 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
         &[
             usage("configs set (topic NAME | broker b1 | cluster) KEY=VALUE", "sets configuration keys"),
             usage("configs unset (topic NAME | broker b1 | cluster) KEY", "resets configuration keys to their defaults"),
-            usage("configs describe (topic NAME | broker b1 | cluster) [--all]", "shows the overridden keys, or all keys with --all"),
+            usage(
+                "configs describe (topic NAME | broker b1 | cluster) [--all]",
+                "shows the overridden keys, or all keys with --all",
+            ),
         ],
     )
     .options(configs::OPTIONS)
@@ -214,11 +220,18 @@ pub(super) static COMMANDS: [CommandSpec; 39] = [
     command(
         "cut",
         faults::cut,
-        &[usage("cut b1 b2 [--one-way] [--flap-every 300ms]", "breaks the network link between two servers, or sets such as b1,b2")],
+        &[usage(
+            "cut b1 b2 [--one-way] [--flap-every 300ms]",
+            "breaks the network link between two servers, or sets such as b1,b2",
+        )],
     )
     .options(faults::CUT_OPTIONS),
     command("loss", faults::loss, &[usage("loss b1 b2 10%", "drops a percentage of messages from b1 to b2")]),
-    command("delay", faults::delay, &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2 by a fixed time, or a time in a range")]),
+    command(
+        "delay",
+        faults::delay,
+        &[usage("delay b1 b2 50ms [200ms]", "delays messages from b1 to b2 by a fixed time, or a time in a range")],
+    ),
     command("answer", faults::answer, &[]),
     command(
         "response",

@@ -288,7 +288,9 @@ pub(super) fn check_topic(set: &[(String, String)]) -> Result<(), CommandError> 
 
 fn check_whitespace(set: &[(String, String)]) -> Result<(), CommandError> {
     match set.iter().find(|(key, value)| key.contains(char::is_whitespace) || value.contains(char::is_whitespace)) {
-        Some((key, value)) => Err(CommandError::invalid(format!("`{key}={value}` contains whitespace, which the simulator does not accept in keys or values"))),
+        Some((key, value)) => Err(CommandError::invalid(format!(
+            "`{key}={value}` contains whitespace, which the simulator does not accept in keys or values"
+        ))),
         None => Ok(()),
     }
 }

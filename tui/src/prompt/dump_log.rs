@@ -50,10 +50,14 @@ fn dump_file(live: &mut Live, file: &str, has_records: bool) -> Result<String, C
     let missing = || CommandError::invalid(format!("NoSuchFileException: {file}"));
     let parts: Vec<&str> = file.split(['/', '\\']).collect();
     let [ref before @ .., log, name] = parts[..] else {
-        return Err(CommandError::invalid(format!("`{file}` does not include a partition directory; use a path such as orders-0/{}", FileName::Segment(Offset::ZERO))));
+        return Err(CommandError::invalid(format!(
+            "`{file}` does not include a partition directory; use a path such as orders-0/{}",
+            FileName::Segment(Offset::ZERO)
+        )));
     };
     let base = name.strip_suffix(".log").and_then(|base| base.parse().ok()).map(Offset);
-    let base = base.ok_or_else(|| CommandError::invalid(format!("`{name}` is not a log segment; the simulator can dump only .log files")))?;
+    let base = base
+        .ok_or_else(|| CommandError::invalid(format!("`{name}` is not a log segment; the simulator can dump only .log files")))?;
     let servers: BTreeMap<String, ProcessId> = live.servers().map(|(process, _)| (process.to_string(), process)).collect();
     let named = before.last().and_then(|name| servers.get(*name)).copied();
     let (partition, leader) = if log == TopicPartition::METADATA.to_string() {

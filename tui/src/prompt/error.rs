@@ -60,7 +60,9 @@ impl CommandError {
             ErrorCode::UnknownTopicOrPartition => format!("the topic or partition {subject} does not exist"),
             ErrorCode::TopicAlreadyExists => format!("{subject} already exists"),
             ErrorCode::InvalidTopicException => format!("{subject} is not a valid topic name"),
-            ErrorCode::InvalidReplicationFactor => format!("the replication factor of {subject} exceeds the number of live brokers"),
+            ErrorCode::InvalidReplicationFactor => {
+                format!("the replication factor of {subject} exceeds the number of live brokers")
+            }
             ErrorCode::InvalidPartitions => {
                 format!("{subject} already has at least that many partitions, and the partition count can only be increased")
             }
@@ -68,7 +70,9 @@ impl CommandError {
             ErrorCode::GroupIdNotFound => format!("Group {subject} not found."),
             ErrorCode::InvalidGroupId => format!("{subject} is not a valid group ID"),
             ErrorCode::NonEmptyGroup => format!("{subject} still has active members; stop them first"),
-            ErrorCode::UnknownMemberId => format!("{subject} has active members, and the client that sent the request is not one of them"),
+            ErrorCode::UnknownMemberId => {
+                format!("{subject} has active members, and the client that sent the request is not one of them")
+            }
             ErrorCode::LeaderNotAvailable => format!("{subject} currently has no leader"),
             ErrorCode::NotLeaderOrFollower => format!("the broker that received the request is not the leader for {subject}"),
             ErrorCode::CoordinatorNotAvailable => format!("{subject} currently has no coordinator"),

@@ -204,7 +204,9 @@ pub(super) fn skew(options: &mut Options) -> Result<LineAction, CommandError> {
 pub(super) fn drift(options: &mut Options) -> Result<LineAction, CommandError> {
     let [process, ppm] = options.words()[..] else { return Err(usage_error("drift")) };
     let process = server_names(process);
-    let ppm: i64 = ppm.parse().map_err(|_| CommandError::invalid(format!("invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%")))?;
+    let ppm: i64 = ppm.parse().map_err(|_| {
+        CommandError::invalid(format!("invalid drift rate `{ppm}`: expected an integer in ppm, such as 20000 for 2%"))
+    })?;
     let fault = format!("clock-drift = {{ process = {}, ppm = {ppm} }}", quoted(&process));
     let description = format!("drift {process} {ppm} ppm");
     lasting(fault, ActiveFault { number: 0, sides: vec![Side::new(&process)], description, ended_by: "heal" })
@@ -316,8 +318,11 @@ fn end(cluster: &mut PromptCluster, is_selected: impl Fn(&ActiveFault) -> bool) 
     let ended: Vec<ActiveFault> = cluster.faults.extract_if(.., |fault| is_selected(fault)).collect();
     if ended.is_empty() {
         let active: Vec<_> = cluster.faults.iter().map(ToString::to_string).collect();
-        let active =
-            if active.is_empty() { "no fault is active".to_owned() } else { format!("the active faults are: {}", active.join("; ")) };
+        let active = if active.is_empty() {
+            "no fault is active".to_owned()
+        } else {
+            format!("the active faults are: {}", active.join("; "))
+        };
         return Err(CommandError::invalid(format!("no matching fault to end; {active}")));
     }
     let mut text = String::new();

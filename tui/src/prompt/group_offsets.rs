@@ -135,7 +135,8 @@ impl Reset {
 /// Parses a timestamp such as `2026-01-01T00:00:01.500`. The timestamp is in UTC unless it ends with an offset such as `+02:00`,
 /// and it may end with `Z`. The time of day, the seconds and the fractional seconds are optional.
 fn datetime(text: &str) -> Result<Timestamp, CommandError> {
-    let wrong = || CommandError::invalid(format!("invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"));
+    let wrong =
+        || CommandError::invalid(format!("invalid timestamp `{text}`: expected a value such as 2026-01-01T00:00:01.500 (UTC)"));
     let read = text.parse::<Datetime>().map_err(|_| wrong())?;
     let date = read.date.ok_or_else(wrong)?;
     let time = read.time.unwrap_or(Time { hour: 0, minute: 0, second: None, nanosecond: None });
@@ -165,7 +166,9 @@ fn check_tool_datetime(text: &str) -> Result<(), CommandError> {
 
 fn duration(text: &str) -> Result<Duration, CommandError> {
     iso_duration(text).ok_or_else(|| {
-        CommandError::invalid(format!("invalid or out-of-range duration `{text}`: expected an ISO 8601 duration such as P1DT2H or PT0.5S"))
+        CommandError::invalid(format!(
+            "invalid or out-of-range duration `{text}`: expected an ISO 8601 duration such as P1DT2H or PT0.5S"
+        ))
     })
 }
 
@@ -246,7 +249,11 @@ fn new_offsets(
             ResetTarget::Time(_) | ResetTarget::Before(_) => signed(at_time.get(partition).copied().unwrap_or(log.end)),
             ResetTarget::Shift(by) => match current {
                 Some(current) => signed(current).saturating_add(*by),
-                None => return Err(CommandError::invalid(format!("cannot shift the offset: {group} has no committed offset for {partition_name}"))),
+                None => {
+                    return Err(CommandError::invalid(format!(
+                        "cannot shift the offset: {group} has no committed offset for {partition_name}"
+                    )));
+                }
             },
         };
         let (offset, side) = if target > signed(log.end) {

@@ -29,7 +29,9 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
         }
         ["describe", group] => {
             let view = match (options.has("members"), options.get("state")) {
-                (true, Some(_)) => return Err(CommandError::invalid("`groups describe` accepts only one of --members and --state")),
+                (true, Some(_)) => {
+                    return Err(CommandError::invalid("`groups describe` accepts only one of --members and --state"));
+                }
                 (_, Some(state)) if !state.is_empty() => {
                     return Err(CommandError::invalid("--state does not take a value with `groups describe`"));
                 }
@@ -130,8 +132,10 @@ fn one_group(options: &Options) -> Result<String, CommandError> {
     let mut groups = options.all("group");
     match (groups.next(), groups.next()) {
         (Some(group), None) => Ok(group.to_owned()),
-        _ => Err(CommandError::invalid("the simulator resets or deletes offsets for exactly one --group at a time; run a separate command for each \
-         group")),
+        _ => Err(CommandError::invalid(
+            "the simulator resets or deletes offsets for exactly one --group at a time; run a separate command for each \
+         group",
+        )),
     }
 }
 

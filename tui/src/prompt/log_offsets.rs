@@ -192,7 +192,8 @@ fn low_watermark(responses: &[Response]) -> String {
 fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
     let name = file.display();
     let text = std::fs::read_to_string(file).map_err(|error| CommandError::invalid(format!("cannot read {name}: {error}")))?;
-    let json: Value = serde_json::from_str(&text).map_err(|error| CommandError::invalid(format!("{name} is not valid JSON: {error}")))?;
+    let json: Value =
+        serde_json::from_str(&text).map_err(|error| CommandError::invalid(format!("{name} is not valid JSON: {error}")))?;
     let partitions = json.get("partitions").and_then(Value::as_array);
     let partitions = partitions.ok_or_else(|| CommandError::invalid(format!("{name} does not contain a `partitions` array")))?;
     let deletion = |item: &Value| {
@@ -201,8 +202,9 @@ fn read_deletions(file: &Path) -> Result<Vec<DeletionItem>, CommandError> {
         let offset = item.get("offset").and_then(Value::as_i64).filter(|offset| *offset >= -1)?;
         Some(DeletionItem { topic, partition, before: u64::try_from(offset).ok() })
     };
-    let wrong =
-        |item: &Value| CommandError::invalid(format!("{name}: {item} must have a topic, a partition and an offset (-1 means the end of the log)"));
+    let wrong = |item: &Value| {
+        CommandError::invalid(format!("{name}: {item} must have a topic, a partition and an offset (-1 means the end of the log)"))
+    };
     partitions.iter().map(|item| deletion(item).ok_or_else(|| wrong(item))).collect()
 }
 

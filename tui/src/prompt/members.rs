@@ -127,7 +127,11 @@ pub(super) fn read_stop(options: &mut Options) -> Result<LineAction, CommandErro
     LineAction::run(move |cluster| {
         let Some(index) = cluster.consumers.iter().position(|member| member.name == name) else {
             let names: Vec<&str> = cluster.consumers.iter().map(|member| member.name.as_str()).collect();
-            let known = if names.is_empty() { "no background consumers are running".to_owned() } else { format!("the background consumers are {}", names.join(", ")) };
+            let known = if names.is_empty() {
+                "no background consumers are running".to_owned()
+            } else {
+                format!("the background consumers are {}", names.join(", "))
+            };
             return Err(CommandError::invalid(format!("unknown background consumer `{name}`; {known}")));
         };
         let member = cluster.consumers.remove(index);

@@ -34,7 +34,9 @@ pub(super) fn read(options: &mut Options) -> Result<LineAction, CommandError> {
         ([topic, value @ ..], false) if !value.is_empty() => ((*topic).to_owned(), Some(value.join(" "))),
         ([topic], false) => {
             if let Some(option) = ["key", "partition", "header"].into_iter().find(|option| options.has(option)) {
-                return Err(CommandError::invalid(format!("--{option} applies to a single record, so the record's value is required")));
+                return Err(CommandError::invalid(format!(
+                    "--{option} applies to a single record, so the record's value is required"
+                )));
             }
             return Ok(LineAction::SendLines(LineProducer { topic: (*topic).to_owned(), config, ..LineProducer::default() }));
         }
@@ -120,7 +122,9 @@ fn line_producer(options: &mut Options) -> Result<LineProducer, CommandError> {
     let config = config.checked(options)?;
     if config.iter().any(|(key, _)| key == "transactional.id") {
         let wrong = "Cannot perform a 'send' before completing a call to initTransactions when transactions are enabled.";
-        return Err(CommandError::invalid(format!("{wrong} (use `produce TOPIC --transactional-id ID`, which calls initTransactions)")));
+        return Err(CommandError::invalid(format!(
+            "{wrong} (use `produce TOPIC --transactional-id ID`, which calls initTransactions)"
+        )));
     }
     Ok(LineProducer { topic, format, config, stops_at_error: true })
 }
@@ -166,7 +170,9 @@ pub(super) fn send(
     let sent = live.send_with(topic, config, &text);
     let place = match sent.map_err(|mistake| CommandError::from_mistake(ErrorCode::InvalidRequest, &mistake))? {
         Sent::Acknowledged(at, Some(offset)) => format!("{topic}-{} at offset {offset}", at.partition.0),
-        Sent::Acknowledged(at, None) => format!("{topic}-{} at an unknown offset (with acks=0, the broker sends no response)", at.partition.0),
+        Sent::Acknowledged(at, None) => {
+            format!("{topic}-{} at an unknown offset (with acks=0, the broker sends no response)", at.partition.0)
+        }
         // The request was sent but no response arrived, so a broker may still have stored the record.
         Sent::Unknown(code) => {
             let why = CommandError::from_code(code, topic).summary();

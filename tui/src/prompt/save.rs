@@ -14,9 +14,15 @@ pub(super) fn save(cluster: &mut PromptCluster, file: &Path) -> Result<String, C
     let name = file.display();
     if let Some(saved) = cluster.live.save_trace(file) {
         let is_whole = saved.map_err(CommandError::invalid)?;
-        let note = if is_whole { "" } else { "\nnote: only the beginning of the session was saved, because a longer trace would be too large to open" };
-        return Ok(format!("Saved the session and its external clients to {name}. Open it with `tribunal watch {name}` or `tribunal \
-         check {name}`.{note}"));
+        let note = if is_whole {
+            ""
+        } else {
+            "\nnote: only the beginning of the session was saved, because a longer trace would be too large to open"
+        };
+        return Ok(format!(
+            "Saved the session and its external clients to {name}. Open it with `tribunal watch {name}` or `tribunal \
+         check {name}`.{note}"
+        ));
     }
     // Parse the scenario before writing it, so that the saved file is always valid.
     let scenario = cluster.scenario()?;

@@ -15,7 +15,9 @@ pub(super) fn read(text: &str) -> Result<Duration, CommandError> {
             Err(CommandError::invalid(format!("`{text}` has no time unit; write {text}s or {text}ms")))
         }
         Some(us) if us > 0 => Ok(Duration(u64::try_from(us).unwrap_or(DAY.0))),
-        _ => Err(CommandError::invalid(format!("invalid duration `{text}`: expected a value greater than zero, such as 500ms or 1m30s"))),
+        _ => Err(CommandError::invalid(format!(
+            "invalid duration `{text}`: expected a value greater than zero, such as 500ms or 1m30s"
+        ))),
     }
 }
 

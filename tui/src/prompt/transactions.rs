@@ -180,7 +180,8 @@ struct TransactionFilter {
 impl TransactionFilter {
     fn read(options: &Options) -> Result<Self, CommandError> {
         let pattern = options.get("transactional-id-pattern").filter(|pattern| !pattern.is_empty());
-        let wrong = |text: &str| CommandError::invalid(format!("the transactional ID pattern `{text}` is not a regular expression"));
+        let wrong =
+            |text: &str| CommandError::invalid(format!("the transactional ID pattern `{text}` is not a regular expression"));
         let pattern = pattern.map(|text| Pattern::read(text).map_err(|_| wrong(text))).transpose()?;
         Ok(Self { duration: options.number("duration-filter")?.filter(|ms| *ms >= 0), pattern })
     }

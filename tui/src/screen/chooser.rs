@@ -214,13 +214,7 @@ pub fn list(title: &str, groups: &[StoryGroup], chosen: usize, filter: &Filter, 
         draw_story(&mut pane.part(0, 2 + room, width, STORY_ROWS), choice);
     }
     if groups.is_empty() {
-        pane.put_within(
-            MARGIN,
-            2 + preface,
-            width - MARGIN - 1,
-            &format!("no scenario matches `{}`", filter.text),
-            theme::text(),
-        );
+        pane.put_within(MARGIN, 2 + preface, width - MARGIN - 1, &format!("no scenario matches `{}`", filter.text), theme::text());
     }
     pane.put_within(1, height - 1, width - 2, &filter.line(), theme::dim());
     buffer

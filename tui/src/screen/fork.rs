@@ -59,8 +59,10 @@ impl Model {
         let most = record::room();
         let too_long = |TooLong { most }| {
             let run = self.recording.command.replacen("tribunal watch", "tribunal run", 1);
-            format!("there is not enough free memory for a second run of more than {most} events; to see its result, use \
-             {run}{options}")
+            format!(
+                "there is not enough free memory for a second run of more than {most} events; to see its result, use \
+             {run}{options}"
+            )
         };
         if events > most {
             return Err(too_long(TooLong { most }));

@@ -44,8 +44,7 @@ fn a_run_that_is_too_long_for_another_one_is_stopped_and_a_long_reason_is_shown_
     let scenario = model.recording.scenario.as_deref().cloned().expect("a story of the program");
     let stopped = record::record(scenario, 1, 100).map(|_| ());
     assert_eq!(stopped, Err(TooLong { most: 100 }));
-    let reason =
-        "not applied: there is not enough free memory for a second run of more than 100 events; use tribunal run";
+    let reason = "not applied: there is not enough free memory for a second run of more than 100 events; use tribunal run";
     model.notice = Some(reason.to_owned());
     assert!(text(&model).split_whitespace().collect::<Vec<_>>().join(" ").contains(reason), "{}", text(&model));
 }

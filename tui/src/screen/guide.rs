@@ -267,7 +267,8 @@ impl Model {
             }
             None => {
                 let last = question.lettered().last().map_or('a', |(letter, _)| letter);
-                self.notice = Some(format!("`{reply}` is not a valid answer: press a letter from a to {last}, or use ↑ ↓ and Enter"));
+                self.notice =
+                    Some(format!("`{reply}` is not a valid answer: press a letter from a to {last}, or use ↑ ↓ and Enter"));
             }
         }
     }

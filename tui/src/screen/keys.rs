@@ -253,7 +253,11 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
          Messages and Story views, `z` shows or hides details. The *point of no return* is the step at which a failure became \
          inevitable: almost every rerun from that step fails, even with different random choices.",
     ),
-    (KeyContext::Menu, "Keys in a menu", "`f` opens the what-if menu of settings and faults, and `e` opens the menu of event types."),
+    (
+        KeyContext::Menu,
+        "Keys in a menu",
+        "`f` opens the what-if menu of settings and faults, and `e` opens the menu of event types.",
+    ),
     (KeyContext::Prompt, "Keys at a prompt", "`:` and `/` open a prompt, as does the last setting in the what-if menu."),
     (
         KeyContext::Question,
@@ -261,7 +265,11 @@ const BOOK_KEYS: [(KeyContext, &str, &str); 5] = [
         "A lesson's guide stops at important steps and asks you to predict what happens next. Later steps stay hidden until you \
          answer or skip the question. To answer, press the letter of a choice, or type a number if the question accepts one.",
     ),
-    (KeyContext::Answer, "Keys at an answer", "An answer lists the steps that support it. Press a step's letter to go to that step."),
+    (
+        KeyContext::Answer,
+        "Keys at an answer",
+        "An answer lists the steps that support it. Press a step's letter to go to that step.",
+    ),
 ];
 
 /// Returns the book page that documents the keys and the symbols of all views, in Markdown.

@@ -154,7 +154,9 @@ fn go_to(model: &mut Model, text: &str) {
         Ok(records) => records.first().into_iter().for_each(|record| model.follow(*record)),
         Err(RecordError::Missing) => model.notice = Some(format!("this run has no record that matches `{text}`")),
         Err(RecordError::Form) => {
-            model.notice = Some(format!("`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=E); press / to search for text"));
+            model.notice = Some(format!(
+                "`{text}` is not a step (412), a time (1.284s) or a record (orders-0@1, key=E); press / to search for text"
+            ));
         }
     }
 }

@@ -41,7 +41,11 @@ pub fn hold(with_mouse: bool, body: impl FnOnce() -> io::Result<()>) -> io::Resu
     ended
 }
 
-#[allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "playback follows the wall clock; the model sees only durations")]
+#[allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "playback follows the wall clock; the model sees only durations"
+)]
 fn turn(model: &mut Model, terminal: &mut Terminal<CrosstermBackend<io::Stdout>>, look: Look) -> io::Result<()> {
     let mut last = std::time::Instant::now();
     draw(model, terminal, look)?;

@@ -141,8 +141,13 @@ fn follow(model: &mut Model) {
     }
     match model.record_here() {
         Some(record) => model.follow(record),
-        None => model.notice = Some("no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
-         key=E".to_owned()),
+        None => {
+            model.notice = Some(
+                "no record has been written yet; press → to continue, or press : and enter a record such as orders-0@1 or \
+         key=E"
+                    .to_owned(),
+            )
+        }
     }
 }
 

@@ -13,7 +13,8 @@ use serde_json::Value;
 fn tribunal_with_input(command: &str, input: &str) -> (Option<i32>, String) {
     let mut program = Command::new(env!("CARGO_BIN_EXE_tribunal"));
     program.args(command.split(' ')).current_dir(scratch()).env("NO_COLOR", "1");
-    let mut child = program.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
+    let mut child =
+        program.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
     child.stdin.take().expect("the input is a pipe").write_all(input.as_bytes()).expect("the program reads its input");
     let output = child.wait_with_output().expect("the program exits");
     (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())

@@ -53,7 +53,12 @@ impl Healthy {
         self.finding.judge();
         let waited = ctx.event.at.since(since);
         if waited > PATIENCE {
-            self.fail(ctx, ViolationKind("slow-acknowledgment"), Some(partition), &format!("waited {waited} for an acknowledgment"));
+            self.fail(
+                ctx,
+                ViolationKind("slow-acknowledgment"),
+                Some(partition),
+                &format!("waited {waited} for an acknowledgment"),
+            );
         }
     }
 
@@ -99,7 +104,12 @@ impl Check for Healthy {
             // Sends that are still pending at the first fault are evaluated by how long they have waited so far.
             let late = self.open.values().find(|(_, since)| ctx.event.at.since(*since) > PATIENCE).copied();
             if let Some((partition, since)) = late {
-                self.fail(ctx, ViolationKind("unacknowledged-send"), Some(partition), &format!("found a record that had been unacknowledged since {since}"));
+                self.fail(
+                    ctx,
+                    ViolationKind("unacknowledged-send"),
+                    Some(partition),
+                    &format!("found a record that had been unacknowledged since {since}"),
+                );
             }
             (self.is_over, self.open) = (true, SortedMap::new());
             return;
@@ -118,11 +128,20 @@ impl Check for Healthy {
             ClientFact::SendUnknown { partition, code, .. } | ClientFact::SendFailed { partition, code, .. } => {
                 self.fail(ctx, ViolationKind("send-failed"), Some(*partition), &format!("failed to send a record ({code})"));
             }
-            ClientFact::SendRefused { code, .. } => self.fail(ctx, ViolationKind("send-rejected"), None, &format!("had a send rejected ({code})")),
-            ClientFact::ReadFailed { partition, code, .. } => {
-                self.fail(ctx, ViolationKind("read-failed"), Some(*partition), &format!("failed to read from a partition ({code})"));
+            ClientFact::SendRefused { code, .. } => {
+                self.fail(ctx, ViolationKind("send-rejected"), None, &format!("had a send rejected ({code})"))
             }
-            ClientFact::MembershipLost { code, .. } => self.fail(ctx, ViolationKind("membership-lost"), None, &format!("lost its group membership ({code})")),
+            ClientFact::ReadFailed { partition, code, .. } => {
+                self.fail(
+                    ctx,
+                    ViolationKind("read-failed"),
+                    Some(*partition),
+                    &format!("failed to read from a partition ({code})"),
+                );
+            }
+            ClientFact::MembershipLost { code, .. } => {
+                self.fail(ctx, ViolationKind("membership-lost"), None, &format!("lost its group membership ({code})"))
+            }
             ClientFact::Subscribed { group, .. } => {
                 self.groups.insert(ctx.event.process, group.clone());
             }
@@ -145,10 +164,17 @@ impl Check for Healthy {
                 self.finding.judge();
                 self.aborting.remove(&ctx.event.process);
                 if let Some(code) = code {
-                    self.fail(ctx, ViolationKind("call-failed"), None, &format!("got an error from an offset commit or a transactional call ({code})"));
+                    self.fail(
+                        ctx,
+                        ViolationKind("call-failed"),
+                        None,
+                        &format!("got an error from an offset commit or a transactional call ({code})"),
+                    );
                 }
             }
-            ClientFact::TransactionCallRefused { call, .. } => self.fail(ctx, ViolationKind("call-rejected"), None, &format!("had its {} call rejected", call.text())),
+            ClientFact::TransactionCallRefused { call, .. } => {
+                self.fail(ctx, ViolationKind("call-rejected"), None, &format!("had its {} call rejected", call.text()))
+            }
             _ => {}
         }
     }
@@ -157,7 +183,11 @@ impl Check for Healthy {
         let at_end = self.latest;
         if let Some((partition, since)) = self.open.values().find(|(_, since)| at_end.since(*since) > PATIENCE) {
             let place = Place::new(*partition, Offset::ZERO);
-            self.finding.violate_at_end(ViolationKind("unacknowledged-send"), place, format!("a record sent at {since} was never acknowledged, although no fault was injected"));
+            self.finding.violate_at_end(
+                ViolationKind("unacknowledged-send"),
+                place,
+                format!("a record sent at {since} was never acknowledged, although no fault was injected"),
+            );
         }
         self.finding.result(&Self::CLAIM, ClaimPromise::MADE, end)
     }

@@ -52,9 +52,10 @@ impl LatestOffset {
             self.finding.judge();
             if end < before {
                 let (name, partition_name) = (ctx.names.process(reader), ctx.names.partition(partition));
-                let detail =
-                    format!("{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
-                     {before}");
+                let detail = format!(
+                    "{name} received end offset {end} for {partition_name}, although a consumer had already seen end offset \
+                     {before}"
+                );
                 self.finding.violate(ctx, ViolationKind("end-offset-decreased"), Some(Place::new(partition, end)), detail);
             }
         }

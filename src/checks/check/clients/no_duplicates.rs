@@ -51,7 +51,11 @@ impl Check for NoDuplicates {
         let place = |offset| Place::new(partition, offset);
         let detail = |copy: ExtraCopy| {
             let what = ctx.names.place(partition, copy.offset);
-            format!("a duplicate was stored at {what}: the record was stored {} but sent {}", counted(copy.stored, "time"), counted(copy.sent, "time"))
+            format!(
+                "a duplicate was stored at {what}: the record was stored {} but sent {}",
+                counted(copy.stored, "time"),
+                counted(copy.sent, "time")
+            )
         };
         match stored.allowed {
             Some(copy) if shared.sends.has_restarted(partition) => {

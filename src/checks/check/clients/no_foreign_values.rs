@@ -36,7 +36,10 @@ impl Check for NoForeignValues {
         if let Some(foreign) = foreign {
             let (kind, what) = match foreign.sent_and_read {
                 None => (ViolationKind("never-sent"), "no producer sent that key and value to the partition".to_owned()),
-                Some((sent, read)) => (ViolationKind("more-than-sent"), format!("that key and value were read at {read} offsets and sent only {}", counted(sent, "time"))),
+                Some((sent, read)) => (
+                    ViolationKind("more-than-sent"),
+                    format!("that key and value were read at {read} offsets and sent only {}", counted(sent, "time")),
+                ),
             };
             let (name, place) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, foreign.offset));
             self.0.violate(ctx, kind, Some(Place::new(poll.partition, foreign.offset)), format!("{name} read {place}, but {what}"));

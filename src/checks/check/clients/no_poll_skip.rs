@@ -67,7 +67,10 @@ impl NoPollSkip {
         let Some(old) = old else { return };
         if let Some((from, _)) = known.filter(|(from, _)| *from < first.offset && other_from.is_none()) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(poll.partition, from));
-            let detail = format!("{name} continued at offset {} and missed the new records that were written from {what} after a truncation", first.offset);
+            let detail = format!(
+                "{name} continued at offset {} and missed the new records that were written from {what} after a truncation",
+                first.offset
+            );
             self.finding.violate(ctx, ViolationKind("missed-truncation"), Some(Place::new(poll.partition, from)), detail);
         }
         self.judge_gap(ctx, poll.partition, old.next, first.offset, is_readable);

@@ -31,7 +31,12 @@ impl PollOrder {
                 let name = ctx.names.process(ctx.event.process);
                 let place = ctx.names.place(poll.partition, record.offset);
                 let detail = format!("{name} read {place}, although its position was already at offset {expected}");
-                self.finding.violate(ctx, ViolationKind("read-before-position"), Some(Place::new(poll.partition, record.offset)), detail);
+                self.finding.violate(
+                    ctx,
+                    ViolationKind("read-before-position"),
+                    Some(Place::new(poll.partition, record.offset)),
+                    detail,
+                );
             }
             expected = record.offset.next().max(expected);
         }

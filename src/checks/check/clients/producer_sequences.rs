@@ -58,9 +58,18 @@ impl ProducerSequences {
         let is_overtaking = batch.leader_epoch > LeaderEpoch(0) || self.refused.contains(&partition);
         if before.is_none() && new.base_sequence != Sequence::FIRST && !may_begin_later {
             let place = ctx.names.place(partition, batch.base);
-            let detail = format!("{place} has sequence number {}, but the log has no earlier batch from producer {}", new.base_sequence, new.id);
+            let detail = format!(
+                "{place} has sequence number {}, but the log has no earlier batch from producer {}",
+                new.base_sequence, new.id
+            );
             let fault = is_overtaking.then_some(KafkaFault::AnyFirstSequence);
-            self.finding.violate_unless(ctx, fault, ViolationKind("wrong-first-sequence"), Some(Place::new(partition, batch.base)), detail);
+            self.finding.violate_unless(
+                ctx,
+                fault,
+                ViolationKind("wrong-first-sequence"),
+                Some(Place::new(partition, batch.base)),
+                detail,
+            );
         }
         if let Some((_, (epoch, next))) = before {
             let expected = if *epoch == new.epoch { *next } else { Sequence::FIRST };

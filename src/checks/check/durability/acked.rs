@@ -144,7 +144,10 @@ impl AckedRecords {
                 let producer = names.process(record.producer);
                 self.finding.warn(
                     ledger.place(record.offset),
-                    format!("{place} was acknowledged to {producer}, but it is on only {} out of {replicas}", counted(count, "live replica")),
+                    format!(
+                        "{place} was acknowledged to {producer}, but it is on only {} out of {replicas}",
+                        counted(count, "live replica")
+                    ),
                 );
             }
         }
@@ -174,7 +177,8 @@ impl AckedRecords {
             first.step.0,
             ctx.names.process(copy.process),
         );
-        let violation = Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.place(first.offset)), detail).after(first.step);
+        let violation =
+            Violation::at(ctx.event, ViolationKind("record-lost"), Some(ledger.place(first.offset)), detail).after(first.step);
         let was_given_up = |copy: &LogCopy| {
             ledger.entry(copy, first.offset).is_some_and(|entry| entry.digest == first.digest && ledger.is_given_up(entry.epoch))
         };

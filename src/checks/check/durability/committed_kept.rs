@@ -52,7 +52,10 @@ impl CommittedKept {
         if to < kept {
             let name = ctx.names.process(ctx.event.process);
             let place = ctx.names.place(ledger.partition, to);
-            let detail = format!("{name} truncated the committed record at {place} (the committed log ends at offset {})", ledger.committed_end());
+            let detail = format!(
+                "{name} truncated the committed record at {place} (the committed log ends at offset {})",
+                ledger.committed_end()
+            );
             self.metadata.violate(ctx, ViolationKind("truncated"), Some(ledger.place(to)), detail);
         }
     }
@@ -77,8 +80,10 @@ impl CommittedKept {
     /// Reports that a leader committed a different record at an offset that was already committed.
     fn judge_conflict(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, offset: Offset, epoch: LeaderEpoch) {
         let name = ctx.names.process(ctx.event.process);
-        let detail =
-            format!("{name} committed a different record at {}, which was already committed", ctx.names.place(ledger.partition, offset));
+        let detail = format!(
+            "{name} committed a different record at {}, which was already committed",
+            ctx.names.place(ledger.partition, offset)
+        );
         let kind = ViolationKind("overwritten");
         if ledger.is_given_up(epoch) {
             return self.data.note_unpromised(ctx, kind, ledger.place(offset), detail);

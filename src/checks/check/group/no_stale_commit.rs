@@ -35,15 +35,20 @@ impl NoStaleCommit {
         let (kind, detail) = match known.owner(*partition) {
             Some(owner) if owner != member => {
                 let name = if member.is_empty() { "a non-member consumer" } else { member.as_str() };
-                (ViolationKind("not-the-owner"), format!("{name} committed offset {offset} of {what} for group {group}, but {owner} owns the partition"))
+                (
+                    ViolationKind("not-the-owner"),
+                    format!("{name} committed offset {offset} of {what} for group {group}, but {owner} owns the partition"),
+                )
             }
-            Some(_) | None if !member.is_empty() && !known.has_member(member) => {
-                (ViolationKind("not-a-member"), format!("{member} committed offset {offset} of {what} for group {group}, although it is not a member"))
-            }
+            Some(_) | None if !member.is_empty() && !known.has_member(member) => (
+                ViolationKind("not-a-member"),
+                format!("{member} committed offset {offset} of {what} for group {group}, although it is not a member"),
+            ),
             // Another member may have owned the partition in the meantime and committed a higher offset.
-            Some(_) | None if !member.is_empty() && known.is_former_generation(*epoch) => {
-                (ViolationKind("stale-generation"), format!("{member} committed offset {offset} of {what} for group {group} with stale generation {epoch}"))
-            }
+            Some(_) | None if !member.is_empty() && known.is_former_generation(*epoch) => (
+                ViolationKind("stale-generation"),
+                format!("{member} committed offset {offset} of {what} for group {group} with stale generation {epoch}"),
+            ),
             // A commit without a member ID comes from a tool or from a consumer with manual assignment. Such clients may commit
             // while no member owns the partition.
             Some(_) | None => return,

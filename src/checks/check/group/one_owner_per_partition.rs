@@ -43,7 +43,13 @@ impl OneOwnerPerPartition {
                 let what = ctx.names.partition(*partition);
                 let detail = format!("{name} was assigned {what} in group {group} while member {other} still owned that partition");
                 let fault = shared.owners_by_name(ctx.event.at, group, *partition);
-                self.finding.violate_unless(ctx, fault, ViolationKind("two-owners"), Some(Place::new(*partition, Offset::ZERO)), detail);
+                self.finding.violate_unless(
+                    ctx,
+                    fault,
+                    ViolationKind("two-owners"),
+                    Some(Place::new(*partition, Offset::ZERO)),
+                    detail,
+                );
             }
         }
     }

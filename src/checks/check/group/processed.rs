@@ -329,7 +329,8 @@ impl Check for ProcessedAtMostOnce {
         self.finding.judge();
         if !self.processed.entry((processing.group, *partition)).or_default().insert(*offset) {
             let what = ctx.names.place(*partition, *offset);
-            let detail = format!("{} processed {what}, which its group had already processed", ctx.names.process(ctx.event.process));
+            let detail =
+                format!("{} processed {what}, which its group had already processed", ctx.names.process(ctx.event.process));
             self.finding.violate(ctx, ViolationKind("reprocessed"), Some(Place::new(*partition, *offset)), detail);
         }
     }

@@ -37,10 +37,18 @@ fn group_unsettled(
     names: &Names,
 ) -> Option<(ViolationKind, Option<TopicPartition>, String)> {
     if group.state() != GroupState::Stable {
-        return Some((ViolationKind("group-not-stable"), None, format!("it has live consumers, but its state is {:?}", group.state())));
+        return Some((
+            ViolationKind("group-not-stable"),
+            None,
+            format!("it has live consumers, but its state is {:?}", group.state()),
+        ));
     }
     if let Some(outsider) = groups.outsider(id) {
-        return Some((ViolationKind("consumer-not-a-member"), None, format!("{} is running but is not a member", names.process(outsider))));
+        return Some((
+            ViolationKind("consumer-not-a-member"),
+            None,
+            format!("{} is running but is not a member", names.process(outsider)),
+        ));
     }
     let is_wanted = |partition: &&TopicPartition| wanted.contains(&names.topic(partition.topic).into_owned());
     partitions.iter().filter(is_wanted).find_map(|partition| {
@@ -55,7 +63,10 @@ fn group_unsettled(
         let (kind, what) = match owners.as_slice() {
             [] => (ViolationKind("no-owner"), format!("no member owns {}", names.partition(*partition))),
             [_] => return None,
-            many => (ViolationKind("several-owners"), format!("{} own {} at the same time", many.join(" and "), names.partition(*partition))),
+            many => (
+                ViolationKind("several-owners"),
+                format!("{} own {} at the same time", many.join(" and "), names.partition(*partition)),
+            ),
         };
         Some((kind, Some(*partition), what))
     })

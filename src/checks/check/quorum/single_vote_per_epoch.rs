@@ -36,7 +36,8 @@ impl SingleVotePerEpoch {
         if first != candidate {
             let name = ctx.names.process(voter);
             let (one, other) = (ctx.names.process(first.voter), ctx.names.process(candidate.voter));
-            let detail = format!("{name} voted for both {one} and {other} in epoch {epoch} of the metadata quorum", epoch = epoch.0);
+            let detail =
+                format!("{name} voted for both {one} and {other} in epoch {epoch} of the metadata quorum", epoch = epoch.0);
             self.finding.violate(ctx, ViolationKind("two-votes"), None, detail);
         }
     }

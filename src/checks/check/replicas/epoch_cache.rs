@@ -34,7 +34,17 @@ impl EpochCache {
         let last_held = copy.gaps.before(start).previous();
         let wrong_before = || last_held.and_then(|before| Some((before, epoch_at(before)?))).filter(|(_, before)| *before >= epoch);
         if let Some((offset, found)) = wrong_there.or_else(wrong_before) {
-            self.report(ctx, ViolationKind("wrong-epoch-start"), ledger, offset, &format!("starts epoch {epoch} at offset {start}, but offset {offset} was written in epoch {found}", epoch = epoch.0, found = found.0));
+            self.report(
+                ctx,
+                ViolationKind("wrong-epoch-start"),
+                ledger,
+                offset,
+                &format!(
+                    "starts epoch {epoch} at offset {start}, but offset {offset} was written in epoch {found}",
+                    epoch = epoch.0,
+                    found = found.0
+                ),
+            );
         }
     }
 
@@ -64,8 +74,18 @@ impl EpochCache {
 
     fn differs(offset: Offset, epoch: LeaderEpoch, cached: Option<LeaderEpoch>) -> (ViolationKind, String) {
         match cached {
-            Some(cached) => (ViolationKind("wrong-epoch"), format!("has epoch {cached} for offset {offset}, which was written in epoch {epoch}", cached = cached.0, epoch = epoch.0)),
-            None => (ViolationKind("missing-epoch"), format!("has no epoch for offset {offset}, which was written in epoch {epoch}", epoch = epoch.0)),
+            Some(cached) => (
+                ViolationKind("wrong-epoch"),
+                format!(
+                    "has epoch {cached} for offset {offset}, which was written in epoch {epoch}",
+                    cached = cached.0,
+                    epoch = epoch.0
+                ),
+            ),
+            None => (
+                ViolationKind("missing-epoch"),
+                format!("has no epoch for offset {offset}, which was written in epoch {epoch}", epoch = epoch.0),
+            ),
         }
     }
 

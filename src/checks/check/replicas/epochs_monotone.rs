@@ -46,9 +46,17 @@ impl EpochsMonotone {
                 // A new controller re-emits changes that its predecessor may not have reported. The version comes from the metadata
                 // log, so the content must be the same.
                 if versions.get(index).is_some_and(|known| known != now) {
-                    let detail =
-                        format!("two different states of {} were committed with partition epoch {}", ctx.names.partition(partition), now.partition_epoch.0);
-                    self.finding.violate(ctx, ViolationKind("partition-epoch-reused"), Some(Place::new(partition, Offset::ZERO)), detail);
+                    let detail = format!(
+                        "two different states of {} were committed with partition epoch {}",
+                        ctx.names.partition(partition),
+                        now.partition_epoch.0
+                    );
+                    self.finding.violate(
+                        ctx,
+                        ViolationKind("partition-epoch-reused"),
+                        Some(Place::new(partition, Offset::ZERO)),
+                        detail,
+                    );
                 }
                 return;
             }
@@ -94,7 +102,11 @@ impl EpochsMonotone {
                 ctx,
                 ViolationKind("stale-fetch-counted"),
                 None,
-                format!("the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier", epoch = epoch.0, followed = followed.0),
+                format!(
+                    "the leader of {what} in epoch {epoch} counted a fetch that {name} sent in epoch {followed} or earlier",
+                    epoch = epoch.0,
+                    followed = followed.0
+                ),
             );
         }
     }

@@ -101,13 +101,23 @@ impl FencedNotInIsr {
             return;
         }
         if let Some(broker) = fenced.iter().find(|broker| facts.isr.contains(*broker)) {
-            self.report(ctx, ViolationKind("fenced-member"), ledger, &format!("{broker} is fenced but is still in the ISR {}", facts.isr));
+            self.report(
+                ctx,
+                ViolationKind("fenced-member"),
+                ledger,
+                &format!("{broker} is fenced but is still in the ISR {}", facts.isr),
+            );
         }
     }
 
     fn judge_joined(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, joined: BrokerId) {
         if self.leaving.contains(joined) {
-            self.report(ctx, ViolationKind("joined-during-shutdown"), ledger, &format!("{joined} joined the ISR {} while it was shutting down", ledger.isr()));
+            self.report(
+                ctx,
+                ViolationKind("joined-during-shutdown"),
+                ledger,
+                &format!("{joined} joined the ISR {} while it was shutting down", ledger.isr()),
+            );
         }
         let Some(facts) = &ledger.facts else { return };
         let leader = ledger.copies().iter().find(|copy| copy.leads == Some(facts.epoch));

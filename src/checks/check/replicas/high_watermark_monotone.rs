@@ -28,7 +28,10 @@ impl HighWatermarkMonotone {
         if new < old {
             let name = ctx.names.process(process);
             let partition = ctx.names.partition(ledger.partition);
-            let detail = format!("the high watermark of {partition} on {name} decreased from {old} to {new} within epoch {epoch}", epoch = epoch.0);
+            let detail = format!(
+                "the high watermark of {partition} on {name} decreased from {old} to {new} within epoch {epoch}",
+                epoch = epoch.0
+            );
             self.0.violate(ctx, ViolationKind("decreased"), Some(ledger.place(new)), detail);
         }
     }

@@ -22,7 +22,8 @@ impl IndexMatchesScan {
         if probe.indexed == probe.scanned {
             return;
         }
-        let batch = |found: Option<Offset>| found.map_or_else(|| "no batch".to_owned(), |base| format!("the batch at offset {base}"));
+        let batch =
+            |found: Option<Offset>| found.map_or_else(|| "no batch".to_owned(), |base| format!("the batch at offset {base}"));
         let target = match probe.timestamp {
             Some(timestamp) => format!("timestamp {}", timestamp.0),
             None => format!("offset {}", probe.offset),

@@ -54,7 +54,9 @@ impl LogMatching {
         let name = ctx.names.process(process);
         let (kind, offset, what) = match misfit {
             Misfit::Hole(offset) => (ViolationKind("gap"), offset, format!("{name} left a gap in its log at offset {offset}")),
-            Misfit::Overlap(offset) => (ViolationKind("overlap"), offset, format!("{name} wrote offset {offset} again without truncating its log first")),
+            Misfit::Overlap(offset) => {
+                (ViolationKind("overlap"), offset, format!("{name} wrote offset {offset} again without truncating its log first"))
+            }
         };
         let detail = format!("{}: {what}", ctx.names.partition(ledger.partition));
         self.0.violate(ctx, kind, Some(ledger.place(offset)), detail);

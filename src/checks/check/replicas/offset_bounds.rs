@@ -35,8 +35,10 @@ impl OffsetBounds {
         if start > high_watermark || high_watermark > end {
             let name = ctx.names.process(copy.process);
             let partition = ctx.names.partition(ledger.partition);
-            let detail = format!("{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
-             log end offset {end}");
+            let detail = format!(
+                "{partition} on {name} has inconsistent offsets: log start offset {start}, high watermark {high_watermark}, \
+             log end offset {end}"
+            );
             self.0.violate(ctx, ViolationKind("high-watermark"), Some(ledger.place(high_watermark)), detail);
         }
     }
@@ -49,9 +51,10 @@ impl OffsetBounds {
             let name = ctx.names.process(copy.process);
             let partition = ctx.names.partition(ledger.partition);
             let (start, high_watermark) = (copy.start, copy.high_watermark);
-            let detail =
-                format!("{partition} on {name} has inconsistent offsets: log start offset {start}, last stable offset {stable}, high \
-                 watermark {high_watermark}");
+            let detail = format!(
+                "{partition} on {name} has inconsistent offsets: log start offset {start}, last stable offset {stable}, high \
+                 watermark {high_watermark}"
+            );
             self.0.violate(ctx, ViolationKind("last-stable-offset"), Some(ledger.place(stable)), detail);
         }
     }

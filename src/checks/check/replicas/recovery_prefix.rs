@@ -58,16 +58,28 @@ impl RecoveryPrefix {
         for (epoch, record) in records.filter(|(_, record)| record.offset >= old.known_from()) {
             let offset = record.offset;
             if let Some(missing) = (expected.0..offset.0).map(Offset).find(|missing| !old.may_lack(*missing)) {
-                return Some((ViolationKind("gap"), missing, format!("offset {missing} is missing although later offsets are present")));
+                return Some((
+                    ViolationKind("gap"),
+                    missing,
+                    format!("offset {missing} is missing although later offsets are present"),
+                ));
             }
             expected = offset.next();
             match ledger.entry(old, offset).or_else(|| old.entry_cut_off(offset)) {
                 Some(entry) if entry.digest == record.digest && entry.epoch == epoch => {}
                 // A batch's checksum does not cover the leader epoch, so a flipped bit in the epoch goes undetected.
                 Some(entry) if entry.digest == record.digest && old.disk == DiskState::Corrupted => {}
-                Some(_) => return Some((ViolationKind("changed-record"), offset, format!("offset {offset} contains a different record"))),
+                Some(_) => {
+                    return Some((ViolationKind("changed-record"), offset, format!("offset {offset} contains a different record")));
+                }
                 None if old.may_hold_more && offset >= old.end() => {}
-                None => return Some((ViolationKind("extra-record"), offset, format!("offset {offset} is present although the log previously ended at offset {}", old.end()))),
+                None => {
+                    return Some((
+                        ViolationKind("extra-record"),
+                        offset,
+                        format!("offset {offset} is present although the log previously ended at offset {}", old.end()),
+                    ));
+                }
             }
         }
         if old.end() == old.start {
@@ -80,8 +92,13 @@ impl RecoveryPrefix {
             DiskState::LostUnsynced => (old.gaps.before(old.flushed), "the missing records had been synced"),
             DiskState::Corrupted => (old.start, ""),
         };
-        (recovery.end < least)
-            .then(|| (ViolationKind("log-too-short"), recovery.end, format!("the log ends at offset {} instead of offset {least}, although {why}", recovery.end)))
+        (recovery.end < least).then(|| {
+            (
+                ViolationKind("log-too-short"),
+                recovery.end,
+                format!("the log ends at offset {} instead of offset {least}, although {why}", recovery.end),
+            )
+        })
     }
 }
 

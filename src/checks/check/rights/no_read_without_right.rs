@@ -37,7 +37,12 @@ impl NoReadWithoutRight {
             Some(Ok(())) => self.0.judge(),
             Some(Err(client)) => {
                 let (who, place) = (escaped(client.principal.as_bytes()), ctx.names.place(partition, offset));
-                self.0.violate(ctx, ViolationKind("unauthorized-read"), Some(Place::new(partition, offset)), format!("{who} received {place} without permission to read that topic"));
+                self.0.violate(
+                    ctx,
+                    ViolationKind("unauthorized-read"),
+                    Some(Place::new(partition, offset)),
+                    format!("{who} received {place} without permission to read that topic"),
+                );
             }
         }
     }

@@ -13,13 +13,24 @@ use tribunal_model::time::Instant;
 /// Returns the first convergence failure in the cluster, ignoring consumer groups.
 pub(super) fn first_unsettled(state: &SharedState, now: Instant) -> Option<Unsettled> {
     if state.sends.open() > 0 {
-        return Some((ViolationKind("unanswered-send"), None, format!("a producer is still waiting: no response arrived for {}", counted(state.sends.open(), "send"))));
+        return Some((
+            ViolationKind("unanswered-send"),
+            None,
+            format!("a producer is still waiting: no response arrived for {}", counted(state.sends.open(), "send")),
+        ));
     }
     if !state.quorum_time.is_led() && state.live.has_voter_majority() {
-        return Some((ViolationKind("no-quorum-leader"), None, "the metadata quorum has no leader, although a majority of the voters is running".to_owned()));
+        return Some((
+            ViolationKind("no-quorum-leader"),
+            None,
+            "the metadata quorum has no leader, although a majority of the voters is running".to_owned(),
+        ));
     }
     if let Some((broker, end)) = state.live.behind(now) {
-        let detail = format!("{broker} has applied the metadata log only up to offset {end}, but the committed log ends at offset {}", state.live.metadata_end);
+        let detail = format!(
+            "{broker} has applied the metadata log only up to offset {end}, but the committed log ends at offset {}",
+            state.live.metadata_end
+        );
         return Some((ViolationKind("stale-metadata"), None, detail));
     }
     state.ledger.data_partitions().find_map(|partition| {
@@ -53,7 +64,13 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     if partition.candidates().iter().all(|broker| !live.contains(broker)) {
         return None;
     }
-    let leaderless = || Some((ViolationKind("no-partition-leader"), Offset::ZERO, format!("the partition has no leader in epoch {}", facts.epoch.0)));
+    let leaderless = || {
+        Some((
+            ViolationKind("no-partition-leader"),
+            Offset::ZERO,
+            format!("the partition has no leader in epoch {}", facts.epoch.0),
+        ))
+    };
     let Some(leader) = facts.leader.filter(|leader| live.contains(*leader)) else { return leaderless() };
     let Some(leader) = partition.copy(ProcessId::Broker(leader)) else { return leaderless() };
     // An election alone is not enough, because the broker rejects clients until it has become the leader in this epoch.
@@ -61,7 +78,11 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
         return leaderless();
     }
     if facts.isr != live {
-        return Some((ViolationKind("incomplete-isr"), Offset::ZERO, format!("the ISR is {}, but the live replicas are {live}", facts.isr)));
+        return Some((
+            ViolationKind("incomplete-isr"),
+            Offset::ZERO,
+            format!("the ISR is {}, but the live replicas are {live}", facts.isr),
+        ));
     }
     // Live groups and transactions keep writing to the internal topics, so those logs are compared at a slightly earlier end
     // offset.
@@ -83,9 +104,17 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
         let copy = partition.copy(ProcessId::Broker(broker));
         let copy_end = copy.map_or(Offset::ZERO, LogCopy::end);
         if copy_end < end || (copy_end > end && !is_internal) {
-            return Some((ViolationKind("log-ends-differ"), copy_end.min(end), format!("the leader's log ends at offset {end}, but the log of {broker} ends at offset {copy_end}")));
+            return Some((
+                ViolationKind("log-ends-differ"),
+                copy_end.min(end),
+                format!("the leader's log ends at offset {end}, but the log of {broker} ends at offset {copy_end}"),
+            ));
         }
         let offset = partition.first_difference(leader, copy?, end)?;
-        Some((ViolationKind("logs-differ"), offset, format!("the log of {broker} differs from the leader's log at offset {offset}")))
+        Some((
+            ViolationKind("logs-differ"),
+            offset,
+            format!("the log of {broker} differs from the leader's log at offset {offset}"),
+        ))
     })
 }

@@ -182,8 +182,14 @@ impl CompactionContract {
     fn judge_run(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, measure: CleaningBasis, cleaned: &CleanedFacts) {
         let (partition, name) = (cleaned.partition, ctx.names.process(measure.process));
         if !shared.keeping.was_compacted(partition.topic) {
-            let detail = format!("{name} ran the log cleaner on {}, although the topic is not compacted", ctx.names.partition(partition));
-            return self.finding.violate(ctx, ViolationKind("topic-not-compacted"), Some(Place::new(partition, cleaned.base)), detail);
+            let detail =
+                format!("{name} ran the log cleaner on {}, although the topic is not compacted", ctx.names.partition(partition));
+            return self.finding.violate(
+                ctx,
+                ViolationKind("topic-not-compacted"),
+                Some(Place::new(partition, cleaned.base)),
+                detail,
+            );
         }
         let began = self.logs.get(&(measure.process, partition)).and_then(|log| log.began).unwrap_or(measure.wall);
         // The broker's clock may have been set back during the cleaning.
@@ -211,17 +217,20 @@ impl CompactionContract {
             // The log cleaner stops at the last stable offset, because later records may still be truncated
             // (`LogCleanerManager.cleanableOffsets`).
             (_, None) => Some((ViolationKind("removed-uncommitted"), "the record was not committed")),
-            (CleaningReason::Keyless, Some(entry)) => entry.key.is_some().then_some((ViolationKind("removed-as-keyless"), "the cleaner treated the record as keyless, but it has a key")),
-            (CleaningReason::Superseded, Some(_)) => {
-                (!is_superseded(shared, measure.process, place)).then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key"))
-            }
+            (CleaningReason::Keyless, Some(entry)) => entry
+                .key
+                .is_some()
+                .then_some((ViolationKind("removed-as-keyless"), "the cleaner treated the record as keyless, but it has a key")),
+            (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, measure.process, place))
+                .then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key")),
             // The transaction checks verify how aborted records are read.
             (CleaningReason::Aborted, Some(_)) => None,
             (CleaningReason::Tombstone, Some(entry)) => self.tombstone_wrong(shared, measure, place, entry),
         };
         if let Some((kind, what)) = wrong {
             let name = ctx.names.process(measure.process);
-            let detail = format!("the log cleaner on {name} wrongly removed {}; {what}", ctx.names.place(place.partition, place.offset));
+            let detail =
+                format!("the log cleaner on {name} wrongly removed {}; {what}", ctx.names.place(place.partition, place.offset));
             self.finding.violate(ctx, kind, Some(place), detail);
         }
     }
@@ -238,18 +247,27 @@ impl CompactionContract {
         let copy = ledger.copy(measure.process)?;
         let is_marker = ledger.transactions.is_marker(offset);
         if !entry.is_tombstone && !is_marker {
-            return Some((ViolationKind("removed-as-tombstone"), "the cleaner treated the record as a tombstone, but it is not a tombstone"));
+            return Some((
+                ViolationKind("removed-as-tombstone"),
+                "the cleaner treated the record as a tombstone, but it is not a tombstone",
+            ));
         }
         let older = shared.keeping.chains(place.partition).and_then(|chains| chains.before(offset)).filter(|_| !is_marker);
         let is_left = |older: &Offset| *older >= copy.start && !copy.gaps.contains(*older);
         let has_value = |older: &Offset| ledger.committed(*older).is_some_and(|entry| !entry.is_tombstone);
         // Without the tombstone, a consumer would treat the old value as the latest value.
         if older.filter(is_left).is_some_and(|older| has_value(&older)) {
-            return Some((ViolationKind("removed-tombstone-before-value"), "the value that this tombstone deletes is still in the log"));
+            return Some((
+                ViolationKind("removed-tombstone-before-value"),
+                "the value that this tombstone deletes is still in the log",
+            ));
         }
         // Without the marker, the records would appear to belong to the producer's next transaction.
         if ledger.transactions.ended_by(offset).any(|record| is_left(&record)) {
-            return Some((ViolationKind("removed-marker-before-records"), "this marker ends a transaction whose records are still in the log"));
+            return Some((
+                ViolationKind("removed-marker-before-records"),
+                "this marker ends a transaction whose records are still in the log",
+            ));
         }
         let wall = Timestamp(measure.wall.0.saturating_add(1));
         let base = (0..=offset.0).rev().map(Offset).find(|at| ledger.committed(*at).is_none_or(|entry| entry.begins_batch));
@@ -260,7 +278,10 @@ impl CompactionContract {
         // that cleaning.
         let is_due = horizon.is_some_and(|horizon| *horizon <= wall)
             || first.is_some_and(|(_, began)| began.plus(measure.delete_retention) <= wall);
-        (!is_due).then_some((ViolationKind("removed-before-horizon"), "delete.retention.ms had not passed since this tombstone or marker was first cleaned"))
+        (!is_due).then_some((
+            ViolationKind("removed-before-horizon"),
+            "delete.retention.ms had not passed since this tombstone or marker was first cleaned",
+        ))
     }
 }
 

@@ -173,7 +173,9 @@ impl MissedRecord {
         };
         let name = ctx.names.process(ctx.event.process);
         let place = ctx.names.place(ledger.partition, self.missing);
-        format!("{name} missed the record at {place}, which {what} a key but was removed before {name} read it; {name} \
-         reached the end and {goes_by}")
+        format!(
+            "{name} missed the record at {place}, which {what} a key but was removed before {name} read it; {name} \
+         reached the end and {goes_by}"
+        )
     }
 }

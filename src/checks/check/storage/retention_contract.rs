@@ -252,9 +252,17 @@ impl DeletedSegment<'_> {
     /// Describes why the deletion is invalid under every configuration, or returns `None`.
     fn out_of_order(&self) -> Option<(ViolationKind, String)> {
         if let Some(first) = self.first.filter(|first| *first < self.facts.base) {
-            return Some((ViolationKind("deleted-out-of-order"), format!("was deleted before the older records that start at offset {first}")));
+            return Some((
+                ViolationKind("deleted-out-of-order"),
+                format!("was deleted before the older records that start at offset {first}"),
+            ));
         }
-        (self.facts.end > self.high_watermark).then(|| (ViolationKind("deleted-above-high-watermark"), format!("was deleted, although it extends past the high watermark ({})", self.high_watermark)))
+        (self.facts.end > self.high_watermark).then(|| {
+            (
+                ViolationKind("deleted-above-high-watermark"),
+                format!("was deleted, although it extends past the high watermark ({})", self.high_watermark),
+            )
+        })
     }
 
     /// Describes why `config` does not allow the deletion, or returns `None` if the deletion is allowed.
@@ -263,22 +271,38 @@ impl DeletedSegment<'_> {
         match self.facts.why {
             // DeleteRecords (KIP-107) moved the log start offset, and segments below that offset are deleted under any
             // `cleanup.policy`.
-            RetentionReason::BelowLogStart => (self.facts.end > self.start)
-                .then(|| (ViolationKind("deleted-above-log-start"), format!("was deleted for being below the log start offset, but it extends past that offset ({})", self.start))),
-            RetentionReason::Time | RetentionReason::Size if !is_deleting => {
-                Some((ViolationKind("deleted-against-policy"), "was deleted, although cleanup.policy does not include delete".to_owned()))
-            }
+            RetentionReason::BelowLogStart => (self.facts.end > self.start).then(|| {
+                (
+                    ViolationKind("deleted-above-log-start"),
+                    format!("was deleted for being below the log start offset, but it extends past that offset ({})", self.start),
+                )
+            }),
+            RetentionReason::Time | RetentionReason::Size if !is_deleting => Some((
+                ViolationKind("deleted-against-policy"),
+                "was deleted, although cleanup.policy does not include delete".to_owned(),
+            )),
             RetentionReason::Time => {
                 let youngest = self.youngest();
                 let is_due = is_older(youngest, config, Timestamp(self.wall.0.saturating_add(1)));
                 let (age, kept) = (self.wall.0.saturating_sub(youngest.0), config.retention_ms);
-                (!is_due).then(|| (ViolationKind("deleted-before-retention-ms"), format!("was deleted when it was {age} ms old by the broker's clock, but retention.ms is {kept}")))
+                (!is_due).then(|| {
+                    (
+                        ViolationKind("deleted-before-retention-ms"),
+                        format!("was deleted when it was {age} ms old by the broker's clock, but retention.ms is {kept}"),
+                    )
+                })
             }
             RetentionReason::Size => {
                 let gone = self.segment.map_or(self.facts.size, |segment| segment.size);
                 let size = if self.segment.is_some() { self.size } else { self.facts.log_size };
                 (!is_too_large(gone, size, config)).then(|| {
-                    (ViolationKind("deleted-within-retention-bytes"), format!("was deleted when it held {gone} of the log's {size} bytes, but retention.bytes is {:?}", config.retention_bytes.0))
+                    (
+                        ViolationKind("deleted-within-retention-bytes"),
+                        format!(
+                            "was deleted when it held {gone} of the log's {size} bytes, but retention.bytes is {:?}",
+                            config.retention_bytes.0
+                        ),
+                    )
                 })
             }
         }

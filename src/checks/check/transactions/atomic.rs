@@ -25,8 +25,12 @@ impl AtomicTransactions {
         self.finding.judge();
         let (kind, wrong) = match (transaction.outcome, transaction.is_committed, transaction.is_aborted) {
             (_, true, true) => (ViolationKind("partly-committed"), "was partly committed and partly aborted"),
-            (KnownOutcome::Committed, _, true) => (ViolationKind("committed-but-aborted"), "was acknowledged as committed, but some of its records were aborted"),
-            (KnownOutcome::Aborted, true, _) => (ViolationKind("aborted-but-committed"), "was aborted by the application, but some of its records were committed"),
+            (KnownOutcome::Committed, _, true) => {
+                (ViolationKind("committed-but-aborted"), "was acknowledged as committed, but some of its records were aborted")
+            }
+            (KnownOutcome::Aborted, true, _) => {
+                (ViolationKind("aborted-but-committed"), "was aborted by the application, but some of its records were committed")
+            }
             _ => return,
         };
         let detail = format!("transaction {} of {} {wrong}", transaction.number, transaction.id);

@@ -78,8 +78,10 @@ impl Check for FencedForAReason {
                 self.finding.judge();
                 if *code == Some(ErrorCode::ProducerFenced) && !self.has_operator && !self.excused.contains(id) {
                     let client = ctx.names.process(ctx.event.process);
-                    let detail =
-                        format!("{client} was fenced during {}, although no other producer uses the transactional ID `{id}`", call.text());
+                    let detail = format!(
+                        "{client} was fenced during {}, although no other producer uses the transactional ID `{id}`",
+                        call.text()
+                    );
                     self.finding.violate(ctx, ViolationKind("fenced-without-rival"), None, detail);
                 }
             }

@@ -39,7 +39,13 @@ impl TransactionsComplete {
         for (coordinator, id, state) in coordinated.prepared() {
             let is_held_up = self.unanswered.keys().any(|(waiting, _)| *waiting == coordinator);
             let fault = is_held_up.then_some(KafkaFault::UnansweredMarkers);
-            self.finding.violate_unless(ctx, fault, ViolationKind("stuck-transaction"), None, format!("transaction {id} is stuck in state {}", state.text()));
+            self.finding.violate_unless(
+                ctx,
+                fault,
+                ViolationKind("stuck-transaction"),
+                None,
+                format!("transaction {id} is stuck in state {}", state.text()),
+            );
         }
     }
 }
@@ -56,9 +62,10 @@ impl StableOffsetAdvances {
             let is_hanging = |producer| !coordinated.has(producer, partition.partition);
             if let Some((producer, first)) = partition.transactions.open().find(|(producer, _)| is_hanging(*producer)) {
                 let place = ctx.names.place(partition.partition, first);
-                let detail =
-                    format!("producer {producer} has a hanging transaction at {place}: the transaction is open, but the coordinator does \
-                     not know about it");
+                let detail = format!(
+                    "producer {producer} has a hanging transaction at {place}: the transaction is open, but the coordinator does \
+                     not know about it"
+                );
                 self.finding.violate(ctx, ViolationKind("hanging-transaction"), Some(partition.place(first)), detail);
             }
         }
@@ -94,9 +101,18 @@ impl Check for TransactionsComplete {
         match &ctx.event.fact {
             Fact::Replica(ReplicaFact::MarkersUnanswered { coordinator, .. }) => {
                 self.unanswered.insert((*coordinator, ctx.event.process), None);
-                let detail = format!("{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that \
-                 coordinator's transactions", ctx.event.process);
-                self.finding.violate_unless(ctx, Some(KafkaFault::UnansweredMarkers), ViolationKind("unanswered-markers"), None, detail);
+                let detail = format!(
+                    "{} did not respond to a WriteTxnMarkers request from coordinator {coordinator}, which blocks that \
+                 coordinator's transactions",
+                    ctx.event.process
+                );
+                self.finding.violate_unless(
+                    ctx,
+                    Some(KafkaFault::UnansweredMarkers),
+                    ViolationKind("unanswered-markers"),
+                    None,
+                    detail,
+                );
             }
             Fact::Network(NetworkFact::ConnectionClosed { server, .. }) => {
                 if let Some(given_up) = self.unanswered.get_mut(&(ctx.event.process, *server)) {

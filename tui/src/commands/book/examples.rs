@@ -20,7 +20,10 @@ pub(super) fn write(folder: &Path) -> Result<ExitVerdict, Problem> {
         written += usize::from(is_new);
     }
     let kept = FILES.len() - written;
-    output::line(&format!("The book's example files are in {}: {written} written, {kept} already present and left unchanged.", shown(folder)))?;
+    output::line(&format!(
+        "The book's example files are in {}: {written} written, {kept} already present and left unchanged.",
+        shown(folder)
+    ))?;
     Ok(ExitVerdict::Met)
 }
 

@@ -72,7 +72,8 @@ fn write_site(folder: &Path, page: Option<&str>) -> Result<(), Problem> {
 }
 
 fn contents() -> String {
-    let mut list = format!("The Tribunal book. To read a chapter, run a command such as `tribunal book 06-lost-ack`.\n\n{DOOR}\n\n");
+    let mut list =
+        format!("The Tribunal book. To read a chapter, run a command such as `tribunal book 06-lost-ack`.\n\n{DOOR}\n\n");
     for entry in book::contents() {
         match entry {
             Entry::Part(title) => list = format!("{}\n\n{title}\n", list.trim_end()),

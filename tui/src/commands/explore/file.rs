@@ -96,7 +96,10 @@ pub(crate) fn read(path: &Path) -> Result<ReadResults, Problem> {
     };
     let mut whole = next(&mut line)? as u64;
     let head: Head = serde_json::from_slice(&line).map_err(|_| {
-        Problem::with_help(format!("{name} is not a results file"), "create a results file with `tribunal explore SCENARIO --results FILE`")
+        Problem::with_help(
+            format!("{name} is not a results file"),
+            "create a results file with `tribunal explore SCENARIO --results FILE`",
+        )
     })?;
     let mut read = ReadResults {
         ranges: head.seeds.into_iter().filter(|[from, to]| from < to).collect(),

@@ -54,7 +54,11 @@ impl Report<'_> {
         self.print_marks()?;
         for kind in batch.kinds() {
             let seeds = counted(number(kind.count), "seed");
-            line(&format!("\n✗ {} was violated with {seeds}. The shortest run has {}:", kind.shortest.check, counted(kind.events, "event")))?;
+            line(&format!(
+                "\n✗ {} was violated with {seeds}. The shortest run has {}:",
+                kind.shortest.check,
+                counted(kind.events, "event")
+            ))?;
             line(&format!("  {}", kind.shortest.detail))?;
             line(&format!("  {}", repeat.command(kind.shortest.seed)))?;
         }
@@ -113,11 +117,18 @@ impl Report<'_> {
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
         if let Some(worst) = batch.repeats.iter().rev().max_by_key(|repeats| repeats.stored + repeats.read) {
-            line(&format!("\n! {} duplicated or reprocessed records. The worst run ({}):", runs(number(batch.repeats.len())), twice(*worst)))?;
+            line(&format!(
+                "\n! {} duplicated or reprocessed records. The worst run ({}):",
+                runs(number(batch.repeats.len())),
+                twice(*worst)
+            ))?;
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }
         if let Some(worst) = batch.waits.iter().rev().max_by_key(|wait| wait.length) {
-            line(&format!("\n! {} had a client that waited for one second or longer. The longest wait:", runs(number(batch.waits.len()))))?;
+            line(&format!(
+                "\n! {} had a client that waited for one second or longer. The longest wait:",
+                runs(number(batch.waits.len()))
+            ))?;
             line(&format!("  {}", worst.detail))?;
             line(&format!("  {}", repeat.command(worst.seed)))?;
         }

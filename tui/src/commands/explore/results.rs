@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tribunal::CLAIMS;
 use tribunal::check::{Counts, KafkaFault};
-use tribunal::scenario::Scenario;
 use tribunal::marks::{MARKS, Mark};
+use tribunal::scenario::Scenario;
 use tribunal::time::Duration;
 use tribunal::trial::batch::{Batch, COUNTS, Failure, FailureKind, Loss, Repeats, Spared, Wait};
 

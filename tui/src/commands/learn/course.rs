@@ -60,15 +60,21 @@ impl StudentCourse {
             Some(name) if name == "shop" || name == shop::FILE => {
                 let mut pieces = self.exercises.iter().filter(|exercise| exercise.shop.is_some());
                 let last = pieces.clone().next_back();
-                pieces.find(|piece| !self.progress.is_passed(piece.id)).or(last).expect("the course should have at least one shop exercise")
+                pieces
+                    .find(|piece| !self.progress.is_passed(piece.id))
+                    .or(last)
+                    .expect("the course should have at least one shop exercise")
             }
             Some(name) => {
                 let missing = |help| Problem::with_help(format!("unknown exercise `{}`", output::shown(name)), help);
                 Exercise::find(&self.exercises, name).map_err(missing)?
             }
-            None => {
-                self.upcoming().ok_or_else(|| Problem::with_help("you have passed all exercises", "specify an exercise by name; run `tribunal learn` to list them"))?
-            }
+            None => self.upcoming().ok_or_else(|| {
+                Problem::with_help(
+                    "you have passed all exercises",
+                    "specify an exercise by name; run `tribunal learn` to list them",
+                )
+            })?,
         };
         Ok(found.clone())
     }
@@ -114,7 +120,10 @@ impl StudentCourse {
         let file = self.folder.join(format!("{name}{ENDING}"));
         grading::write(&file, &receipt)?;
         let answers = tribunal::event::counted(receipt.answers.len(), "answer");
-        output::print(&format!("Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY", file.display()))
+        output::print(&format!(
+            "Wrote {} with {answers}. Your teacher can grade it with: tribunal learn grade DIRECTORY",
+            file.display()
+        ))
     }
 
     /// Creates the answer file if it does not exist, and returns its path.
@@ -334,7 +343,10 @@ fn confirmed(exercise: &Exercise) -> Result<bool, Problem> {
 pub(super) fn graded(exercise: &Exercise, file: &Path, text: &str, first_seed: u64) -> Result<Report, Problem> {
     if exercise.rust.is_some() && !rust::is_available() {
         let help = "install Rust from https://rustup.rs, or continue with the other exercises, which need only an editor";
-        return Err(Problem::with_help(format!("{} is a Rust exercise, but the compiler `rustc` was not found", exercise.id), help));
+        return Err(Problem::with_help(
+            format!("{} is a Rust exercise, but the compiler `rustc` was not found", exercise.id),
+            help,
+        ));
     }
     let story = exercise.scenario()?;
     let answer = StudentAnswer::read(exercise, &story, &file.display().to_string(), text)?;

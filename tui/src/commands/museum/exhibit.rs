@@ -116,7 +116,11 @@ impl ShownRule {
         }
         let names: Vec<_> = violated.iter().map(|check| check.name).collect();
         let kept = self.expectation().map(|expectation| expectation.holds.join(", ")).unwrap_or_default();
-        if kept.is_empty() { format!("violated: {}", names.join(", ")) } else { format!("passed: {kept}; violated: {}", names.join(", ")) }
+        if kept.is_empty() {
+            format!("violated: {}", names.join(", "))
+        } else {
+            format!("passed: {kept}; violated: {}", names.join(", "))
+        }
     }
 
     /// Describes where a check was first violated, for example ` at step 1432 (4.213s)`.
@@ -201,8 +205,11 @@ impl Many {
 fn differences(scenario: &Scenario, outcome: &Outcome) -> Vec<String> {
     let expected = scenario.expectation().map(|expectation| expectation.violated.as_slice()).unwrap_or_default();
     let found = |name: &str| outcome.checks.iter().any(|check| check.name == name && is_violated(check));
-    let mut wrong: Vec<String> =
-        expected.iter().filter(|name| !found(name)).map(|name| format!("{name} was expected to be violated, but it was not")).collect();
+    let mut wrong: Vec<String> = expected
+        .iter()
+        .filter(|name| !found(name))
+        .map(|name| format!("{name} was expected to be violated, but it was not"))
+        .collect();
     for check in trial::failures(scenario, &outcome.checks) {
         wrong.push(format!("{} was expected to pass: {}", check.name, check.detail));
     }

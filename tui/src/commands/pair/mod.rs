@@ -45,7 +45,12 @@ pub(super) fn addresses(pair: &[Scenario; 2], ports: &[u16], advertised: &[Adver
     let (first, second) = match *ports {
         [0] => (0, 0),
         [first] => {
-            let help = || Problem::with_help(format!("--port {first} is too high to leave any ports for {}", east.name), "specify a port for each cluster, as in --port 9092,9192");
+            let help = || {
+                Problem::with_help(
+                    format!("--port {first} is too high to leave any ports for {}", east.name),
+                    "specify a port for each cluster, as in --port 9092,9192",
+                )
+            };
             (first, first.checked_add(PORT_STEP).ok_or_else(help)?)
         }
         [first, second] => (first, second),

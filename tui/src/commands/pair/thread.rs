@@ -1,11 +1,7 @@
 //! Runs a served cluster on a dedicated thread, which executes jobs for the main thread between simulator turns. A command that
 //! waits in one cluster therefore does not block the other cluster's clients.
 
-#![allow(
-    clippy::disallowed_types,
-    clippy::disallowed_methods,
-    reason = "the two clusters run concurrently in wall-clock time"
-)]
+#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the two clusters run concurrently in wall-clock time")]
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel, sync_channel};

@@ -135,7 +135,9 @@ fn talk(mut input: impl BufRead, mut output: impl Write, orders: &Sender<Asked>,
         let order = match serde_json::from_slice(&line) {
             Ok(order) => order,
             Err(why) => {
-                let text = format!("{why}; expected a line such as {{\"command\": \"crash b1\"}} or {{\"fault\": \"crash = \\\"b1\\\"\"}}");
+                let text = format!(
+                    "{why}; expected a line such as {{\"command\": \"crash b1\"}} or {{\"fault\": \"crash = \\\"b1\\\"\"}}"
+                );
                 return writeln!(output, "{}", json!({ "ok": false, "text": text }));
             }
         };

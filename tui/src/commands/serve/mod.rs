@@ -136,7 +136,10 @@ impl Serve {
             }
         })?;
         if !left_out.is_empty() {
-            output::line(&format!("{label}The scenario's clients ({}) are not started, because your clients replace them.", left_out.join(", ")))?;
+            output::line(&format!(
+                "{label}The scenario's clients ({}) are not started, because your clients replace them.",
+                left_out.join(", ")
+            ))?;
         }
         for key in scenario.into_iter().flat_map(without_effect) {
             output::line(&format!("{label}warning: this Kafka setting has no effect in the simulator: {key}"))?;

@@ -75,7 +75,10 @@ impl SecurityOptions {
             cluster = cluster.with_super_user(name);
         }
         if users.is_empty() && (self.mtls || self.passwords.is_some()) {
-            return Err(Problem::with_help("authentication is enabled, but there are no users", "pass --user NAME, or add [[users]] to the scenario"));
+            return Err(Problem::with_help(
+                "authentication is enabled, but there are no users",
+                "pass --user NAME, or add [[users]] to the scenario",
+            ));
         }
         if self.tls.is_none() && scenario.is_some_and(|scenario| !scenario.security.certificates.is_empty()) {
             return Err(Problem::with_help("the scenario defines certificates, but TLS is not enabled", "pass --tls DIRECTORY"));
@@ -96,8 +99,9 @@ pub(super) fn warning(protocol: Protocol, host: &str) -> Option<String> {
     if protocol.is_open_to_all() {
         return Some(format!("warning: anyone who can reach {host} can read and write records"));
     }
-    (!protocol.has_tls())
-        .then(|| format!("warning: without --tls, anyone who can intercept traffic to {host} can read records and SASL/PLAIN passwords"))
+    (!protocol.has_tls()).then(|| {
+        format!("warning: without --tls, anyone who can intercept traffic to {host} can read records and SASL/PLAIN passwords")
+    })
 }
 
 /// Returns a summary such as `security: SASL_SSL for alice, bob; client configuration: certs/alice.properties (Java),

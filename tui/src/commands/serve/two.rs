@@ -90,7 +90,10 @@ impl Console for TwoClusters {
 
     fn ending(&self) -> Option<String> {
         let cluster = self.clusters.iter().find(|cluster| cluster.is_over())?;
-        Some(labelled(&cluster.name, &cluster.ask(|session| session.ending()).unwrap_or_else(|_| "the cluster has stopped".to_owned())))
+        Some(labelled(
+            &cluster.name,
+            &cluster.ask(|session| session.ending()).unwrap_or_else(|_| "the cluster has stopped".to_owned()),
+        ))
     }
 
     fn execute(&mut self, line: &str) -> LineReply {

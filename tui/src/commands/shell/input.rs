@@ -95,7 +95,10 @@ impl PipedLines {
         }
         let is_first = !std::mem::replace(has_started, true);
         if is_first && (bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff])) {
-            return Err(Problem::with_help("the input is encoded as UTF-16", "save the input as UTF-8, with or without a byte order mark"));
+            return Err(Problem::with_help(
+                "the input is encoded as UTF-16",
+                "save the input as UTF-8, with or without a byte order mark",
+            ));
         }
         Ok(decode(bytes, is_first))
     }

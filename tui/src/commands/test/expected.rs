@@ -61,7 +61,8 @@ impl Count {
         let found = applications.count(names, &self.topic);
         Judged {
             expected: format!("{} has {}", self.topic, counted(self.records, "record")),
-            instead: (found != self.records).then(|| format!("{} has {} instead of {}", self.topic, counted(found, "record"), self.records)),
+            instead: (found != self.records)
+                .then(|| format!("{} has {} instead of {}", self.topic, counted(found, "record"), self.records)),
         }
     }
 }
@@ -91,7 +92,10 @@ impl Each {
                 Some(format!("expected {one} record in {to} for each record in {from}, but found {}", in_line(&differences)))
             }
         };
-        Judged { expected: format!("{to} has {one} record for each of the {} in {from}", counted(compared.read, "record")), instead }
+        Judged {
+            expected: format!("{to} has {one} record for each of the {} in {from}", counted(compared.read, "record")),
+            instead,
+        }
     }
 }
 
@@ -153,7 +157,8 @@ impl Wanted {
         let more = if more > 0 { format!("; and {more} more") } else { String::new() };
         Judged {
             expected: format!("the last values of {} in {} are as expected", counted(self.values.len(), "key"), self.topic),
-            instead: (!differences.is_empty()).then(|| format!("the last values in {} are not as expected: {named}{more}", self.topic)),
+            instead: (!differences.is_empty())
+                .then(|| format!("the last values in {} are not as expected: {named}{more}", self.topic)),
         }
     }
 }
@@ -166,8 +171,7 @@ pub(super) fn judge_waits(limit: Wait, findings: &Findings) -> Judged {
     let instead = if findings.longest_wait > limit {
         Some(format!("a write waited {} for its response", seconds(findings.longest_wait)))
     } else {
-        slowest
-            .map(|(group, wait)| format!("a record waited {} for group {} to commit its offset", seconds(*wait), in_line(group)))
+        slowest.map(|(group, wait)| format!("a record waited {} for group {} to commit its offset", seconds(*wait), in_line(group)))
     };
     Judged { expected: format!("no wait exceeded {}", seconds(limit)), instead }
 }

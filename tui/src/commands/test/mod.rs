@@ -359,7 +359,10 @@ impl Test {
         let mut notes = under.caller.take_notes();
         let connected = seen.connected.iter().flatten().cloned().collect::<Vec<_>>().join(", ");
         if !connected.is_empty() {
-            notes.push(format!("these clients were still connected after the application exited, and were terminated: {}", output::in_line(&connected)));
+            notes.push(format!(
+                "these clients were still connected after the application exited, and were terminated: {}",
+                output::in_line(&connected)
+            ));
         }
         let keys = scenario.into_iter().flat_map(without_effect);
         notes.extend(keys.map(|key| format!("this Kafka setting has no effect in the simulator: {key}")));
@@ -374,8 +377,10 @@ impl Test {
         let faults = scenario.map_or_else(Vec::new, |scenario| scenario.faults.iter().map(|fault| fault.text.clone()).collect());
         let (has_chaos, is_cut_short) = (scenario.is_some_and(|scenario| scenario.chaos.is_some()), seen.is_cut_short);
         let variable = scenario.filter(|_| self.second.is_some()).map_or("kafka", |scenario| &scenario.name);
-        let never_connected =
-            format!("the application never connected to {}, so nothing was tested", variable_of(variable, "KAFKA_BOOTSTRAP_SERVERS"));
+        let never_connected = format!(
+            "the application never connected to {}, so nothing was tested",
+            variable_of(variable, "KAFKA_BOOTSTRAP_SERVERS")
+        );
         let allowed = &self.allow;
         let report = verdict::Report {
             findings,

@@ -134,7 +134,8 @@ impl TwoTests {
     /// Prints the verdicts of both clusters. Returns whether the test passed.
     fn print(&self, clusters: &[ClusterThread<UnderTest>; 2], told: &[Told], seed: u64) -> Result<bool, Problem> {
         let named = || clusters.iter().map(|cluster| &cluster.name).zip(told);
-        let mut reasons: Vec<String> = named().filter(|(_, told)| !told.is_met).map(|(name, _)| format!("the test failed in cluster {name}")).collect();
+        let mut reasons: Vec<String> =
+            named().filter(|(_, told)| !told.is_met).map(|(name, _)| format!("the test failed in cluster {name}")).collect();
         let has_line_fault = self.pair.iter().any(|scenario| !scenario.line_faults().is_empty());
         if has_line_fault && !clusters.iter().any(ClusterThread::is_line_crossed) && !self.whole.allow.contains(&Allowed::Unused) {
             let [west, east] = clusters.each_ref().map(|cluster| &cluster.name);

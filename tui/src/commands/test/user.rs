@@ -51,7 +51,10 @@ impl UserOptions {
                 return Err(Problem::with_help(format!("the scenario has no user `{name}`"), help));
             }
             None if !users.is_empty() => {
-                return Err(Problem::with_help("the scenario defines users, so the application must authenticate as one of them", help));
+                return Err(Problem::with_help(
+                    "the scenario defines users, so the application must authenticate as one of them",
+                    help,
+                ));
             }
             Some(_) | None => {}
         }

@@ -53,7 +53,8 @@ impl Report<'_> {
         let found = self.findings.complaints().into_iter().chain(unused).filter(|(word, _)| !is_allowed(word));
         // An application that takes its broker addresses from somewhere else has not been tested.
         let idle = (self.findings.clients == 0).then_some(self.never_connected.as_str());
-        let cut_short = self.is_cut_short.then_some("the run was too long to be checked completely, because its trace reached the size limit");
+        let cut_short =
+            self.is_cut_short.then_some("the run was too long to be checked completely, because its trace reached the size limit");
         let expected = self.expected.iter().filter_map(|judged| judged.instead.as_deref());
         idle.into_iter().chain(cut_short).chain(found.map(|(_, why)| why)).chain(expected).collect()
     }
@@ -78,10 +79,12 @@ impl Report<'_> {
     fn praise(&self) -> String {
         let Findings { written, groups, unjudged, .. } = &self.findings;
         let is_kept = |what: &Allowed| !self.allowed.contains(what);
-        let records = (*written > 0 && is_kept(&Allowed::Lost)).then(|| format!("{} acknowledged and none lost", counted(written, "record")));
+        let records =
+            (*written > 0 && is_kept(&Allowed::Lost)).then(|| format!("{} acknowledged and none lost", counted(written, "record")));
         let once = (*written > 0 && is_kept(&Allowed::Doubled)).then(|| "no record was duplicated".to_owned());
         let order = (*written > 0 && is_kept(&Allowed::Disorder)).then(|| "no record was reordered".to_owned());
-        let read = (*groups > unjudged.len() && is_kept(&Allowed::Unread)).then(|| "the consumer groups read every record".to_owned());
+        let read =
+            (*groups > unjudged.len() && is_kept(&Allowed::Unread)).then(|| "the consumer groups read every record".to_owned());
         let expected = self.expected.iter().map(|judged| judged.expected.clone());
         let said: Vec<String> = records.into_iter().chain(once).chain(order).chain(read).chain(expected).collect();
         if said.is_empty() {
@@ -135,7 +138,10 @@ impl Report<'_> {
             row("scattered", &format!("{} spread over several partitions of {topic}", counted(count, "key")));
         }
         for (group, wait) in slowest.iter().take(NAMED) {
-            row("read", &format!("group {} took at most {} to commit a record after it was written", in_line(group), seconds(*wait)));
+            row(
+                "read",
+                &format!("group {} took at most {} to commit a record after it was written", in_line(group), seconds(*wait)),
+            );
         }
         for ((group, partition), count) in unread.iter().take(NAMED) {
             row("unread", &format!("group {} did not commit {} in {partition}", in_line(group), counted(count, "record")));

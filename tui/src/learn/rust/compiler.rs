@@ -4,7 +4,11 @@
 //! Invariant: an answer is a single file of safe Rust without `std`. It therefore cannot access clocks, threads, files or sockets,
 //! and its results are deterministic.
 
-#![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the compiler's timeout uses real time, which does not affect any run")]
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "the compiler's timeout uses real time, which does not affect any run"
+)]
 
 use std::fs::{self, File};
 use std::io::{self, Read as _};
@@ -146,7 +150,11 @@ fn explained(exercise: &Exercise, task: &RustTask, source: StudentText<'_>, mess
         let message = errors.first().map_or(messages.trim(), |error| text_of(error, "message"));
         return if is_about_call {
             let help = format!("use the signature from the starter file: {}", task.signature(exercise));
-            source.mistake(&(0..0), format!("your file must define `{}` with its original parameters and return type", task.function), help)
+            source.mistake(
+                &(0..0),
+                format!("your file must define `{}` with its original parameters and return type", task.function),
+                help,
+            )
         } else {
             source.mistake(
                 &(0..0),

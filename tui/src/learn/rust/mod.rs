@@ -65,7 +65,12 @@ impl RustTask {
 /// Grades a Rust answer.
 ///
 /// Returns an error if the answer does not compile.
-pub(super) fn grade(exercise: &Exercise, task: &RustTask, answer: &StudentAnswer, first_seed: u64) -> Result<Report, ScenarioError> {
+pub(super) fn grade(
+    exercise: &Exercise,
+    task: &RustTask,
+    answer: &StudentAnswer,
+    first_seed: u64,
+) -> Result<Report, ScenarioError> {
     let source = StudentText { file: &answer.file, text: &answer.code };
     let program = Program::compile(exercise, task, source)?;
     let cannot_run = |error| source.mistake(&(0..0), format!("cannot start the compiled answer: {error}"), "");
@@ -201,11 +206,15 @@ fn ask_property(
     }
     let violated = goal.violated.iter().find_map(|name| outcome.check(name)).filter(|check| check.status == Status::Violated);
     let (found, steps): (String, Vec<Step>) = match (violated, broken) {
-        (Some(check), None) => {
-            (format!("Your property reported no violation in this run, but the built-in check failed: {}.", check.detail), steps::of_violation(trace, check))
-        }
+        (Some(check), None) => (
+            format!("Your property reported no violation in this run, but the built-in check failed: {}.", check.detail),
+            steps::of_violation(trace, check),
+        ),
         (None, Some((history, length, offset))) => {
-            let found = format!("Your property reported a violation at offset {} of {}, but this run has no violation.", offset.0, history.of);
+            let found = format!(
+                "Your property reported a violation at offset {} of {}, but this run has no violation.",
+                offset.0, history.of
+            );
             (found, history.steps_to(length, offset))
         }
         (Some(_), Some(_)) | (None, None) => return None,

@@ -5,7 +5,7 @@
 //! these restrictions, a student could pass by removing all the orders.
 
 use toml::{Table, Value};
-use tribunal::scenario::{ScenarioError, Scenario};
+use tribunal::scenario::{Scenario, ScenarioError};
 use tribunal::trial::Trial;
 
 use super::{Orders, ShopPiece, joined};

@@ -154,7 +154,9 @@ fn record(scenario: &Scenario) -> Result<Trace, PageError> {
     let mut recorder = Recorder::new(true);
     while session.turn(&mut |event: &Event, source| recorder.observe(event, source)) {
         if u64::from(session.world().next_step().0) > EVENTS_MAX {
-            return Err(PageError::new(format!("This run has more than {EVENTS_MAX} events. Use `tribunal export --scene` to animate it.")));
+            return Err(PageError::new(format!(
+                "This run has more than {EVENTS_MAX} events. Use `tribunal export --scene` to animate it."
+            )));
         }
     }
     Ok(recorder.into_trace())
@@ -189,8 +191,9 @@ fn future(scene: Scene, run: &FrameLink) -> PictureFuture {
 /// Panics if the default animation (Bob's order) cannot be drawn.
 #[must_use]
 pub fn with_first_picture(html: &str) -> String {
-    let [wide, narrow] = [false, true]
-        .map(|is_narrow| answer(&PictureRequest { address: PICTURE.to_owned(), is_narrow }).expect("the default animation can be drawn"));
+    let [wide, narrow] = [false, true].map(|is_narrow| {
+        answer(&PictureRequest { address: PICTURE.to_owned(), is_narrow }).expect("the default animation can be drawn")
+    });
     let sentences = wide.futures.iter().flat_map(|future| &future.sentences);
     let list: String = sentences.map(|sentence| format!("<li>{}</li>", sentence.text)).collect();
     // Escape `</`, which could otherwise close the script element.

@@ -53,7 +53,10 @@ fn an_address_that_does_not_fit_is_answered_in_one_sentence() {
     let strange = ["?speed=2", "/06-found-ack", "?copies=0", "?follow=3", "/06-lost-ack?rule=9", "?topic=x", "?crash=b9@1s"];
     for rest in strange.into_iter().chain(["?crash=b1@soon", "?cut=b1@1s", "?crash=b1\",power-off=\"b2@1s"]) {
         let error = try_picture(&format!("picture{rest}")).expect_err(rest);
-        assert!(error.message.starts_with("This link is damaged or comes from another version") && error.help.is_none(), "{error:?}");
+        assert!(
+            error.message.starts_with("This link is damaged or comes from another version") && error.help.is_none(),
+            "{error:?}"
+        );
     }
     assert!(try_picture(&format!("picture?{}", "crash=b1@1s&".repeat(9))).is_err_and(|error| error.message.contains("at most")));
 }

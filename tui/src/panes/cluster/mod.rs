@@ -64,7 +64,8 @@ impl ScreenView for ClusterView {
 
     fn zoom(&self, model: &mut Model) {
         model.with_internals = !model.with_internals;
-        let words = if model.with_internals { "showing epochs, metadata images and latencies" } else { "showing leaders and connectivity" };
+        let words =
+            if model.with_internals { "showing epochs, metadata images and latencies" } else { "showing leaders and connectivity" };
         model.notice = Some(words.to_owned());
     }
 

@@ -46,9 +46,5 @@ fn two_owners(ctx: &GroupContext<'_>) -> Option<String> {
     let names = &ctx.model.recording.names;
     let owned = ctx.group.owned.iter().find(|owned| owned.owners().count() > 1)?;
     let owners: Vec<String> = owned.owners().map(|owner| names.process(owner).into_owned()).collect();
-    Some(format!(
-        "{} both claim {}, so records may be processed twice.",
-        owners.join(" and "),
-        names.partition(owned.partition)
-    ))
+    Some(format!("{} both claim {}, so records may be processed twice.", owners.join(" and "), names.partition(owned.partition)))
 }

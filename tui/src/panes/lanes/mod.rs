@@ -51,7 +51,13 @@ pub(super) struct LogsView;
 
 impl ScreenView for LogsView {
     fn text(&self) -> &'static ViewText {
-        &ViewText { name: "Logs", option: "logs", about: "The logs of all replicas of a partition, aligned by offset", key: "Logs: each replica's records", symbols: SYMBOLS }
+        &ViewText {
+            name: "Logs",
+            option: "logs",
+            about: "The logs of all replicas of a partition, aligned by offset",
+            key: "Logs: each replica's records",
+            symbols: SYMBOLS,
+        }
     }
 
     fn draw(&self, model: &Model, pane: &mut Pane<'_>) {

@@ -14,8 +14,8 @@ mod tests;
 
 use std::cmp::Ordering;
 
-use tribunal::trace::narration::label;
 use tribunal::ids::{ProcessId, Step};
+use tribunal::trace::narration::label;
 use tribunal::trace::view::{PartitionView, ProcessState};
 
 use self::diagram::{Diagram, DiagramWindow, RowContent};
@@ -153,11 +153,9 @@ fn heading(model: &Model, diagram: &Diagram, pane: &mut Pane<'_>) {
         let hidden = hidden(model, diagram);
         match hidden.is_empty() {
             true => vec![in_flight],
-            false => vec![
-                format!("{in_flight} · hidden: {hidden} (z)"),
-                format!("hidden: {hidden} (z)"),
-                "z: all messages".to_owned(),
-            ],
+            false => {
+                vec![format!("{in_flight} · hidden: {hidden} (z)"), format!("hidden: {hidden} (z)"), "z: all messages".to_owned()]
+            }
         }
     };
     let room = pane.width() - width("Messages") - 8;

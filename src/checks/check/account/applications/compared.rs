@@ -63,7 +63,8 @@ impl Applications {
         let mut records = BTreeMap::new();
         for sent in self.partitions_of(names, topic).flat_map(|partition| self.stored(partition)) {
             let (name, number) = (sent.name(), sent.number());
-            let named: &mut Named = records.entry(name.to_vec()).or_insert(Named { count: 0, number, has_key: sent.key().is_some() });
+            let named: &mut Named =
+                records.entry(name.to_vec()).or_insert(Named { count: 0, number, has_key: sent.key().is_some() });
             named.count += 1;
             named.number = named.number.min(number);
         }
