@@ -16,14 +16,13 @@ use crate::check::shared::liveness::Liveness;
 use crate::check::shared::log_copy::LogCopy;
 use crate::trace::Names;
 use tribunal_model::event::{Acks, counted};
-use tribunal_model::ids::{Digest, Offset, ProcessId, SendId, Step, TopicPartition};
+use tribunal_model::ids::{Digest, Offset, ProcessId, Step, TopicPartition};
 
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct AckedRecord {
     pub(in crate::check) offset: Offset,
     pub(in crate::check) digest: Digest,
     pub(in crate::check) producer: ProcessId,
-    pub(in crate::check) send: SendId,
     pub(in crate::check) acks: Acks,
     pub(in crate::check) step: Step,
 }

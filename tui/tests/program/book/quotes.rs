@@ -10,17 +10,15 @@ use super::{excerpts, pages};
 pub const PROMPT: &str = "$ ";
 
 /// Stands between a command and a part of its output.
-pub const CUT: &str = "Part of what it prints:";
+pub const CUT: &str = "The output includes:";
 
 pub fn prompt(excerpt: &Excerpt) -> String {
-    format!("{PROMPT}{}{}", typed(excerpt), if excerpt.keep.is_empty() { "" } else { "  # in part" })
+    format!("{PROMPT}{}{}", typed(excerpt), if excerpt.keep.is_empty() { "" } else { "  # excerpt" })
 }
 
-/// What a reader types. Outputs are made in a pipe; on a terminal `run` prints the same only with one of these options.
+/// Returns the command line that a reader types.
 fn typed(excerpt: &Excerpt) -> String {
-    let command = &excerpt.command;
-    let is_long = command.split(' ').any(|word| ["--long", "--checks", "--steps", "--all", "--quiet", "--json"].contains(&word));
-    format!("tribunal {command}{}", if command.starts_with("run ") && !is_long { " --long" } else { "" })
+    format!("tribunal {}", excerpt.command)
 }
 
 #[test]

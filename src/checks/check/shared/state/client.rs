@@ -34,7 +34,7 @@ impl SharedState {
                 // With acks=0, the producer never learns the offset, and Kafka provides no guarantee.
                 if let Some(offset) = *offset {
                     let (digest, producer, step) = (*digest, event.process, event.step);
-                    let record = AckedRecord { offset, digest, producer, send: *send, acks: *acks, step };
+                    let record = AckedRecord { offset, digest, producer, acks: *acks, step };
                     let ledger = self.ledger.partition_mut(*partition);
                     let order = self.sends.acknowledge(producer, ledger, AcknowledgedSend { send: *send, offset, digest });
                     checks.notify(self, ObservedChange::Acknowledged { partition: *partition, record, order });

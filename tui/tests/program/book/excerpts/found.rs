@@ -19,7 +19,7 @@ pub const FOUND: &[Excerpt] = &[
     ),
     excerpt(
         "found-skipped.txt",
-        "run found/made-again-skipped",
+        "run found/made-again-skipped --long",
         &[
             line("k1   ⇤ deletes topic orders"),
             line("b1   ⇤ deletes the offset of g1 in orders-0"),

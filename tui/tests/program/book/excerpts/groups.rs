@@ -4,10 +4,10 @@ use super::{Excerpt, excerpt, line};
 
 pub const GROUPS: &[Excerpt] = &[
     // Chapter 9
-    excerpt("09-head.txt", "run 09-slow-poll", &[("slow-poll: ", "seed ")]),
+    excerpt("09-head.txt", "run 09-slow-poll --long", &[("slow-poll: ", "seed ")]),
     excerpt(
         "09-out.txt",
-        "run 09-slow-poll",
+        "run 09-slow-poll --long",
         &[
             line("c1   ⇐ reads orders-0 records 0 to 23"),
             line("has not polled"),
@@ -18,7 +18,7 @@ pub const GROUPS: &[Excerpt] = &[
     ),
     excerpt(
         "09-twice.txt",
-        "run 09-slow-poll",
+        "run 09-slow-poll --long",
         &[
             line("c2   · has processed record 0"),
             line("c1   · has processed record 12"),
@@ -30,7 +30,7 @@ pub const GROUPS: &[Excerpt] = &[
     ),
     excerpt(
         "09-handed-over.txt",
-        "run 09-slow-poll --set consumer.c1.processing.hands-over=true",
+        "run 09-slow-poll --set consumer.c1.processing.hands-over=true --long",
         &[
             ("c1   ⇐ reads orders-0 records 0 to 23", "c1   ⇒ commits orders-0 at 24"),
             line("c1   ⇐ committed"),
@@ -40,7 +40,7 @@ pub const GROUPS: &[Excerpt] = &[
     ),
     excerpt(
         "09-for-ever.txt",
-        "run 09-slow-poll --set consumer.c2.processing.per-record=100ms",
+        "run 09-slow-poll --set consumer.c2.processing.per-record=100ms --long",
         &[
             line("c1   ╳ has not polled"),
             line("c2   ╳ has not polled"),
@@ -54,7 +54,7 @@ pub const GROUPS: &[Excerpt] = &[
         ],
     ),
     // Chapter 10
-    excerpt("10-head.txt", "run 10-join-storm", &[("join-storm: ", "seed ")]),
+    excerpt("10-head.txt", "run 10-join-storm --long", &[("join-storm: ", "seed ")]),
     excerpt(
         "10-eager.txt",
         "run 10-join-storm --steps",
@@ -103,7 +103,7 @@ pub const GROUPS: &[Excerpt] = &[
         "run 10-join-storm --steps",
         &[line("n-late-1 ⇒ subscribes"), line("n-4  · gives up"), line("n-late-1 · is assigned")],
     ),
-    excerpt("10-idle.txt", "run 10-join-storm", &[("idle partitions of cooperative", "idle partitions of reconciled")]),
+    excerpt("10-idle.txt", "run 10-join-storm --long", &[("idle partitions of cooperative", "idle partitions of reconciled")]),
     excerpt(
         "10-long-polls.txt",
         "run 10-join-storm --set consumer.o.max.poll.records=20 --set consumer.o-late.max.poll.records=20 --steps",

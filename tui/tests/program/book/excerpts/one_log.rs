@@ -4,10 +4,10 @@ use super::{Excerpt, excerpt, line};
 
 pub const ONE_LOG: &[Excerpt] = &[
     // Chapter 0
-    excerpt("00-head.txt", "run 00-tour", &[("tour: ", "seed ")]),
+    excerpt("00-head.txt", "run 00-tour --long", &[("tour: ", "seed ")]),
     excerpt(
         "00-crash.txt",
-        "run 00-tour",
+        "run 00-tour --long",
         &[
             ("crash leader(orders-0)", "b3 has all of orders-0 below 3"),
             ("p1   ⇒ sends … (send 4)", "acknowledgement of send 4"),
@@ -17,14 +17,14 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "00-refused.txt",
-        "run 00-tour --fault 'at = \"1.6s\", crash = \"b3\", restart-after = \"3s\"'",
+        "run 00-tour --fault 'at = \"1.6s\", crash = \"b3\", restart-after = \"3s\"' --long",
         &[("ISR of orders-0 is now {2}", "from send 4 to orders-0 after NOT_ENOUGH_REPLICAS"), line("acknowledgement of send 4")],
     ),
     // Chapter 1
-    excerpt("01-head.txt", "run 01-one-log", &[("one-log: ", "seed ")]),
+    excerpt("01-head.txt", "run 01-one-log --long", &[("one-log: ", "seed ")]),
     excerpt(
         "01-sends.txt",
-        "run 01-one-log",
+        "run 01-one-log --long",
         &[
             ("p1   ⇒ sends … (send 1)", "appends orders-1 record 0"),
             line("appends payments-1 record 0"),
@@ -35,7 +35,7 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "01-keyless.txt",
-        "run book/scenarios/keyless.toml",
+        "run book/scenarios/keyless.toml --long",
         &[
             line("p1   ⇒ sends … (send 1)"),
             line("p1   ⇒ sends … (send 2)"),
@@ -48,14 +48,14 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "01-min-isr.txt",
-        "run 01-one-log --set topic.orders.min.insync.replicas=2 --set producer.p1.acks=all",
+        "run 01-one-log --set topic.orders.min.insync.replicas=2 --set producer.p1.acks=all --long",
         &[("p1   ⇒ sends … (send 1)", "p1   ⇐ gets the acknowledgement of send 1")],
     ),
     // Chapter 2
-    excerpt("02-head.txt", "run 02-grow", &[("grow: ", "seed ")]),
+    excerpt("02-head.txt", "run 02-grow --long", &[("grow: ", "seed ")]),
     excerpt(
         "02-order.txt",
-        "run 02-grow",
+        "run 02-grow --long",
         &[
             line("p1   ⇒ sends … (send 7)"),
             line("create partitions: done"),
@@ -68,7 +68,7 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "02-kept.txt",
-        "run 02-grow --set producer.p1.metadata.max.age.ms=30000",
+        "run 02-grow --set producer.p1.metadata.max.age.ms=30000 --long",
         &[
             line("p1   ⇒ sends … (send 7)"),
             line("create partitions: done"),
@@ -80,7 +80,7 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "02-skipped.txt",
-        "run 02-grow --set consumer.c.auto.offset.reset=latest --set consumer.c.metadata.max.age.ms=2000",
+        "run 02-grow --set consumer.c.auto.offset.reset=latest --set consumer.c.metadata.max.age.ms=2000 --long",
         &[
             line("create partitions: done"),
             line("p1   ⇒ sends … (send 8)"),
@@ -92,10 +92,10 @@ pub const ONE_LOG: &[Excerpt] = &[
         ],
     ),
     // Chapter 3
-    excerpt("03-head.txt", "run 03-commit-crash", &[("commit-crash: ", "seed ")]),
+    excerpt("03-head.txt", "run 03-commit-crash --long", &[("commit-crash: ", "seed ")]),
     excerpt(
         "03-first.txt",
-        "run 03-commit-crash",
+        "run 03-commit-crash --long",
         &[
             ("c2   ⇐ reads orders-0 records 0 to 9", "c2   ⇒ commits orders-0 at 10"),
             line("c1   ⇐ reads orders-0 records 0 to 9"),
@@ -106,7 +106,7 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "03-second.txt",
-        "run 03-commit-crash",
+        "run 03-commit-crash --long",
         &[
             ("c1   ↺ restarts", "c1   ⇒ subscribes"),
             line("from packers: no heartbeat"),
@@ -116,17 +116,17 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "03-lost.txt",
-        "run 03-commit-crash --set consumer.c1.processing.commit=before",
+        "run 03-commit-crash --set consumer.c1.processing.commit=before --long",
         &[("processed-at-least-once is violated", "  by        ")],
     ),
     excerpt(
         "03-twice.txt",
-        "run 03-commit-crash --set consumer.c2.processing.commit=after",
+        "run 03-commit-crash --set consumer.c2.processing.commit=after --long",
         &[("processed-at-most-once is violated", "  by        ")],
     ),
     excerpt(
         "03-each.txt",
-        "run 03-commit-crash --set consumer.c1.processing.commit=each",
+        "run 03-commit-crash --set consumer.c1.processing.commit=each --long",
         &[
             ("c1   · has processed record 6", "c1   ⇒ commits orders-0 at 7"),
             line("c1   ✖ crashes"),
@@ -136,7 +136,7 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "03-handed-over.txt",
-        "run 03-commit-crash --set consumer.c1.processing.commit=auto --set consumer.c1.processing.hands-over=true --set consumer.c1.auto.commit.interval.ms=50",
+        "run 03-commit-crash --set consumer.c1.processing.commit=auto --set consumer.c1.processing.hands-over=true --set consumer.c1.auto.commit.interval.ms=50 --long",
         &[
             line("c1   ⇐ reads orders-0 records 0 to 9"),
             line("c1   ⇒ commits orders-0 at 10"),
@@ -148,7 +148,7 @@ pub const ONE_LOG: &[Excerpt] = &[
     ),
     excerpt(
         "03-static.txt",
-        "run 03-commit-crash --set consumer.c1.group.instance.id=packer",
+        "run 03-commit-crash --set consumer.c1.group.instance.id=packer --long",
         &[
             line("c1   ✖ crashes"),
             line("c1   ↺ restarts"),

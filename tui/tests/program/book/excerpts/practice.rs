@@ -7,7 +7,7 @@ const METRICS: &str = "run 15-which-broker --metrics /dev/stdout --quiet";
 pub const PRACTICE: &[Excerpt] = &[
     excerpt(
         "first-tent.txt",
-        "run web-shop",
+        "run web-shop --long",
         &[
             line("shop ⇒ sends Bob to orders-1"),
             line("appends orders-1 record 1 "),
@@ -21,7 +21,7 @@ pub const PRACTICE: &[Excerpt] = &[
         "check book/scenarios/lost-write.edn",
         &[("violated ", "violated "), ("value 2", "value 2"), line("NOT VALID")],
     ),
-    excerpt("14-helpers.txt", "run 14-lag", &[line("e-1  ⇒ subscribes"), line("assignment of packers for 2")]),
+    excerpt("14-helpers.txt", "run 14-lag --long", &[line("e-1  ⇒ subscribes"), line("assignment of packers for 2")]),
     excerpt(
         "15-produce.txt",
         METRICS,
@@ -62,7 +62,7 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "16-retry.txt",
-        "run 16-one-bad-record",
+        "run 16-one-bad-record --long",
         &[
             line("has processed record 1 of orders-0"),
             line("appends orders-retry-0 record 0"),
@@ -73,13 +73,13 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "16-lift.txt",
-        "run 16-one-bad-record",
+        "run 16-one-bad-record --long",
         &[line("lift ⇐ reads orders-retry-0 record 0"), line("lift · has processed record 0")],
     ),
-    excerpt("16-stop.txt", "run 16-one-bad-record", &[line("c1   · gives up orders-0"), line("c2   · reads orders-0 from 5")]),
+    excerpt("16-stop.txt", "run 16-one-bad-record --long", &[line("c1   · gives up orders-0"), line("c2   · reads orders-0 from 5")]),
     excerpt(
         "17-twice.txt",
-        "run 03-commit-crash",
+        "run 03-commit-crash --long",
         &[
             line("c1   · has processed record 6 of orders-0"),
             line("c1   ✖ crashes"),
@@ -89,7 +89,7 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "18-rolling.txt",
-        "run rolling-restart",
+        "run rolling-restart --long",
         &[
             line("b1   · receives SIGTERM"),
             ("starts the controlled shutdown of b1", "elects b2 for orders-0 in e1 after b1"),
@@ -101,7 +101,7 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "18-add.txt",
-        "run add-broker",
+        "run add-broker --long",
         &[
             line("reassigns orders-0: adds b4, removes b1"),
             line("completes the reassignment of orders-0"),
@@ -110,7 +110,7 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "18-rack.txt",
-        "run rack-outage",
+        "run rack-outage --long",
         &[
             ("power off rack(north)", "b2   ✖ loses power"),
             line("elects b3 for orders-0"),
@@ -120,7 +120,7 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
     excerpt(
         "18-controller.txt",
-        "run replace-controller",
+        "run replace-controller --long",
         &[line("k2   · uses the voter set k1, k2, k3, k4"), line("k2   · uses the voter set k2, k3, k4"), line("clients: ")],
     ),
     excerpt(

@@ -4,10 +4,10 @@ use super::{Excerpt, excerpt, line};
 
 pub const TIME_AND_KEYS: &[Excerpt] = &[
     // Chapter 11
-    excerpt("11-head.txt", "run 11-clock-skew", &[("clock-skew: ", "seed ")]),
+    excerpt("11-head.txt", "run 11-clock-skew --long", &[("clock-skew: ", "seed ")]),
     excerpt(
         "11-trace.txt",
-        "run 11-clock-skew",
+        "run 11-clock-skew --long",
         &[
             ("b1   ◷", "b2   ◷"),
             ("p1   ⇒ sends … (send 1)", "appends events-0"),
@@ -17,18 +17,18 @@ pub const TIME_AND_KEYS: &[Excerpt] = &[
     ),
     excerpt(
         "11-accepted.txt",
-        "run 11-clock-skew --set topic.metrics.message.timestamp.after.max.ms=9223372036854775807",
+        "run 11-clock-skew --set topic.metrics.message.timestamp.after.max.ms=9223372036854775807 --long",
         &[("p2   ⇒ sends … (send 1)", "appends metrics-0"), ("p2   ⇐ gets the acknowledgement", "c1   ⇐ reads metrics-0")],
     ),
     excerpt(
         "11-jump.txt",
-        "run 11-clock-skew --fault 'at = \"1.2s\", clock-jump = { process = \"b1\", by = \"-4h\" }'",
+        "run 11-clock-skew --fault 'at = \"1.2s\", clock-jump = { process = \"b1\", by = \"-4h\" }' --long",
         &[line("c1   ⇐ reads events-0 record 0"), line("wall clock jumps"), line("c1   ⇐ reads events-0 record 1")],
     ),
-    excerpt("11-retention-head.txt", "run 11-retention-skew", &[("retention-skew: ", "seed ")]),
+    excerpt("11-retention-head.txt", "run 11-retention-skew --long", &[("retention-skew: ", "seed ")]),
     excerpt(
         "11-retention.txt",
-        "run 11-retention-skew",
+        "run 11-retention-skew --long",
         &[
             ("b2   ⇤ deletes readings-0 0 to 11", "b2   · moves log start readings-0 0 → 11"),
             ("b1   ⇤ deletes readings-0 0 to 11", "b1   · moves log start readings-0 0 → 11"),
@@ -57,10 +57,10 @@ pub const TIME_AND_KEYS: &[Excerpt] = &[
         ],
     ),
     // Chapter 12
-    excerpt("12-head.txt", "run 12-late-reader", &[("late-reader: ", "seed ")]),
+    excerpt("12-head.txt", "run 12-late-reader --long", &[("late-reader: ", "seed ")]),
     excerpt(
         "12-bob.txt",
-        "run 12-late-reader",
+        "run 12-late-reader --long",
         &[
             line("desk ⇒ sends … (send 5)"),
             line("b1   ⇤ cleaned beds-0 0 to 4"),
@@ -70,7 +70,7 @@ pub const TIME_AND_KEYS: &[Excerpt] = &[
     ),
     excerpt(
         "12-late.txt",
-        "run 12-late-reader",
+        "run 12-late-reader --long",
         &[("nurse · reads beds-0", "nurse ⇐ reads beds-0"), line("screen ⇐ reads beds-0 records 4")],
     ),
     excerpt(
@@ -80,7 +80,7 @@ pub const TIME_AND_KEYS: &[Excerpt] = &[
     ),
     excerpt(
         "12-gone.txt",
-        "run 12-late-reader --set topic.beds.delete.retention.ms=2000",
+        "run 12-late-reader --set topic.beds.delete.retention.ms=2000 --long",
         &[
             line("b1   ⇤ cleaned beds-0 0 to 8"),
             line("b1   ⇤ cleaned beds-0 0 to 12"),
@@ -90,13 +90,13 @@ pub const TIME_AND_KEYS: &[Excerpt] = &[
     ),
     excerpt(
         "12-verdict.txt",
-        "run 12-late-reader --set topic.beds.delete.retention.ms=2000",
+        "run 12-late-reader --set topic.beds.delete.retention.ms=2000 --long",
         &[("reader-up-to-date is violated", "  by        ")],
     ),
     // A swap that is cut short: what happened, and what lies on the disk meanwhile.
     excerpt(
         "12-swap.txt",
-        "run 12-late-reader --fault 'at = \"7.0045s\", disk = { of = \"b1\", fault = \"write-fails\", file = \"beds-0\", times = 1 }' --fault 'at = \"9s\", restart = \"b1\"'",
+        "run 12-late-reader --fault 'at = \"7.0045s\", disk = { of = \"b1\", fault = \"write-fails\", file = \"beds-0\", times = 1 }' --fault 'at = \"9s\", restart = \"b1\"' --long",
         &[
             ("b1   ⇤ cleaned beds-0 0 to 8", "b1   ⇤ cleaned beds-0 0 to 8"),
             ("b1   ≠ its disk fails to write", "b1   ✖ halts"),

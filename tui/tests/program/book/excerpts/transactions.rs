@@ -3,10 +3,10 @@
 use super::{Excerpt, excerpt, line};
 
 pub const TRANSACTIONS: &[Excerpt] = &[
-    excerpt("13-head.txt", "run 13-transfers", &[("transfers: ", "seed ")]),
+    excerpt("13-head.txt", "run 13-transfers --long", &[("transfers: ", "seed ")]),
     excerpt(
         "13-commit.txt",
-        "run 13-transfers",
+        "run 13-transfers --long",
         &[
             line("bank ⇒ sends Alice"),
             line("live ⇐ reads accounts-0 record 0"),
@@ -38,7 +38,7 @@ pub const TRANSACTIONS: &[Excerpt] = &[
     ),
     excerpt(
         "13-zombie.txt",
-        "run 13-transfers",
+        "run 13-transfers --long",
         &[
             line("bank ≠ is paused"),
             line("spare ⇒ calls initTransactions"),
@@ -54,7 +54,7 @@ pub const TRANSACTIONS: &[Excerpt] = &[
     ),
     excerpt(
         "13-twice.txt",
-        "run 13-transfers --set producer.spare.transactional.id=spare",
+        "run 13-transfers --set producer.spare.transactional.id=spare --long",
         &[
             line("spare ⇐ commitTransaction is done"),
             line("bank ↺ resumes"),
@@ -64,7 +64,7 @@ pub const TRANSACTIONS: &[Excerpt] = &[
     ),
     excerpt(
         "13-timeout.txt",
-        "run 13-transfers --fault 'at = \"7.5s\", crash = \"spare\"' --set producer.bank.transaction.timeout.ms=1000",
+        "run 13-transfers --fault 'at = \"7.5s\", crash = \"spare\"' --set producer.bank.transaction.timeout.ms=1000 --long",
         &[
             line("bank ≠ is paused"),
             line("spare ✖"),

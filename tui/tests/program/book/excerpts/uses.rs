@@ -6,7 +6,7 @@ pub const USES: &[Excerpt] = &[
     // When to use Kafka
     excerpt(
         "queue-run.txt",
-        "run book/scenarios/two-groups.toml",
+        "run book/scenarios/two-groups.toml --long",
         &[
             line("bank ⇐ reads payments-0 record 0"),
             line("bank ⇐ reads payments-0 record 1"),
@@ -21,20 +21,20 @@ pub const USES: &[Excerpt] = &[
     // Then and now
     excerpt(
         "now-28.txt",
-        "run book/scenarios/old-defaults.toml",
+        "run book/scenarios/old-defaults.toml --long",
         &[line("p1   ⇒ sends E"), line("acknowledgement of send 2"), line("p1  1 acknowledged record lost")],
     ),
     excerpt(
         "now-30.txt",
-        "run book/scenarios/old-defaults.toml --set producer.p1.acks=all",
+        "run book/scenarios/old-defaults.toml --set producer.p1.acks=all --long",
         &[line("p1   ⇒ sends E"), line("p1   ⇒ retries"), line("acknowledgement of send 2"), line("clients: nothing lost")],
     ),
     excerpt("now-truncation.txt", "museum r1", &[("as written  ", "leader-completeness")]),
-    excerpt("now-idle.txt", "run 10-join-storm", &[("idle partitions of cooperative", "idle partitions of reconciled")]),
+    excerpt("now-idle.txt", "run 10-join-storm --long", &[("idle partitions of cooperative", "idle partitions of reconciled")]),
     // Replay your outage
     excerpt(
         "outage-run.txt",
-        "run book/scenarios/outage.toml",
+        "run book/scenarios/outage.toml --long",
         &[
             line("shut down leader(orders-0)"),
             line("★ elects b2 for orders-0"),
@@ -47,7 +47,7 @@ pub const USES: &[Excerpt] = &[
     ),
     excerpt(
         "outage-one.txt",
-        "run book/scenarios/outage.toml --set topic.orders.min.insync.replicas=1 --fault 'at = \"100s\", replace-disk = \"leader(orders-0)\", restart-after = \"10s\"'",
+        "run book/scenarios/outage.toml --set topic.orders.min.insync.replicas=1 --fault 'at = \"100s\", replace-disk = \"leader(orders-0)\", restart-after = \"10s\"' --long",
         &[("clients", "91 acknowledged")],
     ),
 ];
