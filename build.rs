@@ -66,7 +66,14 @@ fn main() {
     let doc = "The museum scenarios for replication (r), producers (p), transactions (t), the controller (k), consumers and \
          groups (c), and storage (s).";
     list(&mut out, doc, "MUSEUM", "scenarios/museum", "", by_place(&exhibits));
-    list(&mut out, "Scenarios that reproduce bugs and pitfalls in Apache Kafka itself.", "FOUND", "scenarios/found", "found/", Ord::cmp);
+    list(
+        &mut out,
+        "Scenarios that reproduce bugs and pitfalls in Apache Kafka itself.",
+        "FOUND",
+        "scenarios/found",
+        "found/",
+        Ord::cmp,
+    );
     let doc = "Scenarios that the book runs by path. They are embedded so that the book's commands work without the \
      repository.";
     list(&mut out, doc, "BOOK", "book/scenarios", "book/scenarios/", Ord::cmp);

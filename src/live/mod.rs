@@ -1,4 +1,4 @@
-//! A live session is a running cluster that accepts commands. `tribunal shell` uses a session with three brokers.
+//! A live session is a running cluster that accepts commands. `tribunal shell` uses one, and [`outside`] runs one in real time.
 //!
 //! Each command takes effect at the next whole millisecond of simulated time after all earlier events. The simulation then runs
 //! until the command completes. No simulated time passes between commands, and two commands never share a timestamp.
@@ -6,8 +6,6 @@
 //! Invariant: a saved session ([`Live::save`]) is a scenario that produces the same events with the same seed, except for the
 //! scenario text in `RunStarted`. To guarantee this, each command is appended to the scenario text and parsed by the scenario
 //! reader before it is executed. Each client also gets an explicit `number`, assigned in start order.
-//!
-//! The [`outside`] module runs a session in real time, with external clients connected to it.
 
 mod client_text;
 mod cluster_text;

@@ -76,7 +76,11 @@ pub const PRACTICE: &[Excerpt] = &[
         "run 16-one-bad-record --long",
         &[line("lift ⇐ reads orders-retry-0 record 0"), line("lift · has processed record 0")],
     ),
-    excerpt("16-stop.txt", "run 16-one-bad-record --long", &[line("c1   · gives up orders-0"), line("c2   · reads orders-0 from 5")]),
+    excerpt(
+        "16-stop.txt",
+        "run 16-one-bad-record --long",
+        &[line("c1   · gives up orders-0"), line("c2   · reads orders-0 from 5")],
+    ),
     excerpt(
         "17-twice.txt",
         "run 03-commit-crash --long",

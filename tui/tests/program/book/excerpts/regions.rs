@@ -4,7 +4,11 @@ use super::{Excerpt, excerpt, line};
 
 pub const REGIONS: &[Excerpt] = &[
     excerpt("21-costs.txt", "run 21-three-regions --long", &[("what the distance costs", "packer in east")]),
-    excerpt("21-from-leader.txt", "run 21-three-regions --set replica.selector.class=LeaderSelector --long", &[line("packer in east")]),
+    excerpt(
+        "21-from-leader.txt",
+        "run 21-three-regions --set replica.selector.class=LeaderSelector --long",
+        &[line("packer in east")],
+    ),
     excerpt("21-waits.txt", "run 21-three-regions --long", &[("kiosk … sends took", "metadata quorum … no leader")]),
     excerpt("21-two.txt", "run 21-two-regions --long", &[("kiosk … sends unknown", "metadata quorum … no leader")]),
     excerpt(

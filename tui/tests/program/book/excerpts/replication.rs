@@ -251,7 +251,11 @@ pub const REPLICATION: &[Excerpt] = &[
         "run r12a --set topic.orders.unclean.leader.election.enable=false --long",
         &[("clients", "no leader for")],
     ),
-    excerpt("08b-cost-min-isr.txt", "run r12a --set topic.orders.min.insync.replicas=2 --long", &[("clients", "no write acknowledged")]),
+    excerpt(
+        "08b-cost-min-isr.txt",
+        "run r12a --set topic.orders.min.insync.replicas=2 --long",
+        &[("clients", "no write acknowledged")],
+    ),
     excerpt(
         "08b-elr.txt",
         "run r10 --set elr=on --long",
