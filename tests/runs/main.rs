@@ -24,6 +24,7 @@ mod older_releases;
 mod older_transactions;
 mod own_checks;
 mod readers;
+mod readme;
 mod refused_batch;
 mod regions;
 mod scenario_abilities;

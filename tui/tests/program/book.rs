@@ -1,10 +1,11 @@
-//! Checks the book: its outputs are those of the program, its code is that of the repository, its commands are accepted, and its links
-//! have targets.
+//! Tests the book. Its outputs must match the program, its code must match the repository, its commands must be accepted, and its
+//! links must have targets.
 //!
-//! The outputs and the code stand in the pages, each in a fenced block below a comment `<!-- shows NAME -->`. NAME is an excerpt of
-//! `book/excerpts.rs`, a file with an anchor or lines (`src/kafka/controller/elections.rs:elect`, `scenarios/lessons/02-grow.toml:18:45`), or
-//! the command of a frame (`watch 05-pull --at 1.155s`), which the web pages show as a picture.
-//! `UPDATE_BOOK=1 cargo test -p tribunal-tui --test program book` writes them anew.
+//! Each generated output or piece of code is a fenced block below a `<!-- shows NAME -->` comment. NAME is an excerpt from
+//! `book/excerpts.rs`, a file with an anchor or a line range (`src/kafka/controller/elections.rs:elect`,
+//! `scenarios/lessons/02-grow.toml:18:45`), or the command for a frame of the terminal UI (`watch 05-pull --at 1.155s`), which the
+//! HTML book shows as an image.
+//! `UPDATE_BOOK=1 cargo test -p tribunal-tui --test program book` regenerates the blocks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -40,7 +41,7 @@ fn every_output_in_the_book_is_what_the_program_prints() {
         }
     }
     for (page, text) in pages() {
-        // Without an excerpt the page keeps what it shows, and the excerpt is reported.
+        // If an excerpt could not be generated, the page keeps its block and the error is reported.
         let wanted = filled(&text, |name, shown| match made.get(name) {
             Some((prompt, output)) if shown.starts_with(quotes::PROMPT) => format!("{prompt}\n{output}"),
             Some((_, output)) => output.clone(),
@@ -48,6 +49,18 @@ fn every_output_in_the_book_is_what_the_program_prints() {
         });
         compare(&book().join(&page), &wanted, &mut wrong);
     }
+    report(&wrong);
+}
+
+#[test]
+fn the_readme_shows_the_real_output_test_and_screen() {
+    let readme = root().join("README.md");
+    let shown = fs::read_to_string(&readme).expect("the README exists");
+    assert_eq!(shows(&shown).len(), 2, "the README shows an output and a test");
+    let mut wrong = Vec::new();
+    compare(&readme, &filled(&shown, |name, _| code(name).unwrap_or_else(|| tidy(&text(&tribunal(name))))), &mut wrong);
+    let screen = tribunal("watch 06-lost-ack --at 2.517s --snapshot 100x24 --format svg --color always");
+    compare(&book().join("pictures/terminal.svg"), &text(&screen), &mut wrong);
     report(&wrong);
 }
 
@@ -65,8 +78,8 @@ fn the_page_of_keys_is_made_from_the_program_s_table() {
     report(&wrong);
 }
 
-/// The moving picture of chapter 6: how an acknowledged record is lost, in ten seconds.
-/// The other outputs are made without colours, which a picture needs.
+/// The command for the animation in chapter 6, which shows the loss of an acknowledged record in ten seconds. Unlike the other
+/// outputs, the animation needs colors.
 const PICTURE: &str = "export 06-lost-ack --format svg --color always --seconds 10 --only 1.19s,1.204s,1.284s,2.009s,2.019s,2.517s";
 
 #[test]
@@ -78,7 +91,7 @@ fn the_moving_picture_shows_the_run() {
     report(&wrong);
 }
 
-/// The pictures in which records move, the run of each, and the page that shows it.
+/// Each animation of moving records, with its scenario and the page that shows it.
 const SCENES: [(&str, &str, &str); 7] = [
     ("pictures/bobs-order.svg", "book/scenarios/bobs-order.toml", "README.md"),
     ("pictures/tour.svg", "00-tour", "book/src/00-tour.md"),
@@ -167,21 +180,21 @@ fn every_command_shown_is_accepted() {
     for (page, text) in pages() {
         let outputs = shows(&text).into_iter().filter(|(name, _)| !name.contains('/'));
         let lines: Vec<String> = outputs.flat_map(|(_, output)| output.lines().map(str::to_owned).collect::<Vec<_>>()).collect();
-        // A prompt is the command of the output, which has run already.
+        // A prompt line contains the command that generated the output, which has already run.
         let printed = lines.iter().filter(|line| !line.starts_with(quotes::PROMPT));
         let again = printed.filter_map(|line| line.split_once("tribunal ").map(|(_, command)| command.to_owned()));
         commands.extend(again.filter(|command| command.starts_with("run ")).map(|command| (command, page.clone())));
     }
     assert!(commands.len() > 10, "the book shows commands");
     for (command, page) in sample(commands) {
-        // The picture is no scenario.
+        // `picture` is not a scenario.
         let command = command.replace("open picture", "open");
-        // A page would wait for a browser. It takes the same options.
+        // `open` would wait for a browser, and `watch` takes the same options.
         let command = command.strip_prefix("open ").map_or(command.clone(), |options| format!("watch {options}"));
         let command = command.replace("book --open", "book");
-        // They would wait for clients, or for a browser.
+        // These commands would wait for clients or for a browser.
         let command = if command.starts_with("serve") || command == "open" { format!("{command} --help") } else { command };
-        // It would run a program that may not be there.
+        // `test` would run a program that may not be installed.
         let command = match command.strip_prefix("test").map(|options| options.split_once(" -- ").map_or(options, |(own, _)| own)) {
             Some(options) => format!("test{options} --help"),
             None => command,
@@ -195,7 +208,7 @@ fn every_command_shown_is_accepted() {
     }
 }
 
-/// The command with two of its seeds: that it is accepted shows on those, too.
+/// Limits a command's range of seeds to two seeds, which is enough to show that the command is accepted.
 fn of_two_seeds(command: &str) -> String {
     let words = command.split(' ').map(|word| match word.split_once("..").map(|(from, _)| from.parse::<u64>()) {
         Some(Ok(from)) => format!("{from}..{}", from + 2),
@@ -204,7 +217,7 @@ fn of_two_seeds(command: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// A path in backticks exists; a function named after it (`fn name`) stands in it.
+/// Checks that each path in backticks exists, and that the file contains each function (`fn name`) that is named after the path.
 #[test]
 fn every_file_and_function_named_is_there() {
     let mut named = 0;
@@ -229,7 +242,7 @@ fn every_file_and_function_named_is_there() {
 #[test]
 fn a_chapter_is_short() {
     for (page, text) in pages() {
-        // Without what it shows: each block has a comment and two fences besides, and some a line that marks the cut.
+        // Generated blocks do not count. Each block also has a comment and two fences, and some have an introductory line.
         let prose = filled(&text, |_, _| String::new());
         let lines = prose.lines().filter(|line| *line != quotes::CUT).count() - 3 * shows(&text).len();
         let is_for_looking_up = ["glossary.md", "scenario-format.md"].contains(&page.as_str());
@@ -237,8 +250,8 @@ fn a_chapter_is_short() {
     }
 }
 
-/// The program that all commands of the book are run with, if its path is in `TRIBUNAL_PROGRAM`. `.ci/run` gives the release build.
-/// Without it only each sixth is run, with the program of the tests, which takes ten times as long.
+/// Returns the program in `TRIBUNAL_PROGRAM`, with which every command in the book is run. `.ci/run` sets the variable to the
+/// release build. If the variable is not set, only every sixth command is run, because the test build is ten times slower.
 #[allow(clippy::disallowed_methods, reason = "a test is told so by whoever runs it")]
 fn whole_book() -> Option<PathBuf> {
     std::env::var_os("TRIBUNAL_PROGRAM").map(|path| root().join(path))
@@ -249,19 +262,19 @@ fn is_update() -> bool {
     std::env::var_os("UPDATE_BOOK").is_some()
 }
 
-/// Each sixth of them, unless the whole book is tested or written.
+/// Returns every sixth item, or all items if the whole book is being tested or regenerated.
 fn sample<T>(all: impl IntoIterator<Item = T>) -> impl Iterator<Item = T> {
     let is_whole = whole_book().is_some() || is_update();
     all.into_iter().step_by(if is_whole { 1 } else { 6 })
 }
 
-/// Every output that the book shows.
+/// Returns every output that the book shows.
 fn excerpts() -> Vec<Excerpt> {
     let chapters = CHAPTERS.iter().copied().flatten().cloned();
     chapters.chain(museum()).chain(frames()).collect()
 }
 
-/// The frames that pages name by their commands.
+/// Returns the terminal UI frames that pages request by command.
 fn frames() -> Vec<Excerpt> {
     let names = pages().into_values().flat_map(|text| shows(&text)).map(|(name, _)| name);
     let names: BTreeSet<String> = names.filter(|name| name.starts_with("watch ")).collect();
@@ -281,7 +294,7 @@ fn book() -> PathBuf {
     root().join("book/src")
 }
 
-/// A path as a page writes it, as it is from the book's own folder.
+/// Converts a path that is relative to a page into a path that is relative to the book's directory.
 fn from_the_book(page: &str, path: &str) -> String {
     let mut folders: Vec<&str> = page.split('/').collect();
     folders.pop();
@@ -296,7 +309,7 @@ fn from_the_book(page: &str, path: &str) -> String {
     folders.join("/")
 }
 
-/// Every page but the summary, by its path.
+/// Returns the text of every page except the summary, by path.
 fn pages() -> BTreeMap<String, String> {
     let mut pages = BTreeMap::new();
     for file in files_below(&book(), "md") {
@@ -322,8 +335,8 @@ fn files_below(folder: &Path, extension: &str) -> Vec<PathBuf> {
     found
 }
 
-/// The lines of the program's output that the excerpt keeps, an ellipsis where some are left out between. Errors: a line that is to
-/// be kept and is not there.
+/// Returns the lines of output that the excerpt selects, with an ellipsis for each gap. Returns an error if a pattern matches no
+/// line.
 fn make(excerpt: &Excerpt) -> Result<String, String> {
     let printed = tidy(&text(&tribunal(&excerpt.command)));
     if excerpt.keep.is_empty() {
@@ -351,14 +364,14 @@ fn make(excerpt: &Excerpt) -> Result<String, String> {
     Ok(kept)
 }
 
-/// Runs the program with the arguments written as in a shell.
+/// Runs the program with arguments in shell syntax.
 fn tribunal(command: &str) -> Output {
     let mut program = Command::new(whole_book().unwrap_or_else(|| env!("CARGO_BIN_EXE_tribunal").into()));
     program.args(words(command)).current_dir(root()).env("LANG", "C.UTF-8").env("NO_COLOR", "1");
     if !command.starts_with("learn") {
         return program.output().expect("the binary was built");
     }
-    // It writes files for answers: each time into an empty folder.
+    // `learn` writes answer files, so each command gets an empty directory.
     static NUMBER: AtomicU32 = AtomicU32::new(0);
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let folder = std::env::temp_dir().join(format!("tribunal-book-{}-{number}", std::process::id()));
@@ -372,7 +385,7 @@ fn text(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).expect("the program prints UTF-8")
 }
 
-/// Without blanks at the ends of lines, and without the line numbers of sources, which change with every edit above them.
+/// Removes trailing spaces, and source line numbers, which change with every edit above them.
 fn tidy(printed: &str) -> String {
     let mut tidy = String::new();
     for line in printed.lines() {
@@ -405,7 +418,7 @@ fn report(wrong: &[String]) {
     assert!(wrong.is_empty(), "these are no longer what the program says (UPDATE_BOOK=1 writes them anew):\n{}", wrong.join("\n"));
 }
 
-/// What a page shows that is made elsewhere: names and texts.
+/// Returns the name and text of each generated block in a page.
 fn shows(text: &str) -> Vec<(String, String)> {
     let mut shown = Vec::new();
     filled(text, |name, text| {
@@ -415,7 +428,7 @@ fn shows(text: &str) -> Vec<(String, String)> {
     shown
 }
 
-/// The page with what `make` returns for each name and the text that is there.
+/// Replaces each generated block in a page with the result of `make`, which receives the block's name and current text.
 fn filled(page: &str, mut make: impl FnMut(&str, &str) -> String) -> String {
     let mut filled = String::new();
     let mut rest = page;
@@ -423,7 +436,7 @@ fn filled(page: &str, mut make: impl FnMut(&str, &str) -> String) -> String {
         let (name, block) = after.split_once(" -->\n").expect("a comment ends");
         let (fence, text) = block.split_once('\n').expect("a fenced block is below the comment");
         assert!(fence.starts_with("```"), "a fenced block is below `{name}`");
-        // A block may be empty: then its end is the next line.
+        // An empty block ends on the next line.
         let end = if text.starts_with("```") { 0 } else { text.find("\n```").expect("a fenced block ends") + 1 };
         let (text, after) = text.split_at(end);
         filled += &format!("{before}<!-- shows {name} -->\n{fence}\n{}", make(name, text));
@@ -432,7 +445,7 @@ fn filled(page: &str, mut make: impl FnMut(&str, &str) -> String) -> String {
     filled + rest
 }
 
-/// The lines of a file that a name has: `FILE`, `FILE:ANCHOR` or `FILE:FIRST:LAST`. `None`: it is not the name of a file.
+/// Returns the lines that `FILE`, `FILE:ANCHOR` or `FILE:FIRST:LAST` selects, or `None` if the name does not refer to a file.
 fn code(name: &str) -> Option<String> {
     let mut parts = name.split(':');
     let file = root().join(parts.next()?);
@@ -463,7 +476,7 @@ fn between(text: &str, open: &str, close: &str) -> Vec<String> {
     after.filter_map(|rest| rest.split_once(close).map(|(inside, _)| inside.trim().to_owned())).collect()
 }
 
-/// What stands in backticks outside of fenced blocks, line ends as blanks.
+/// Returns the inline code outside fenced blocks, with line breaks replaced by spaces.
 fn code_spans(text: &str) -> Vec<String> {
     let mut prose = String::new();
     let mut is_fenced = false;
@@ -478,17 +491,17 @@ fn code_spans(text: &str) -> Vec<String> {
     prose.split('`').skip(1).step_by(2).map(str::to_owned).collect()
 }
 
-/// The arguments of every `tribunal …`, in fenced blocks and in backticks.
+/// Returns the arguments of every `tribunal …` command in fenced blocks and inline code.
 fn commands_in(text: &str) -> Vec<String> {
     let lines = text.lines().map(str::to_owned).chain(code_spans(text));
     let commands = lines.filter_map(|line| line.strip_prefix("tribunal ").map(str::to_owned));
-    // The library in a Cargo.toml, and files that a reader's machines and tests have written.
+    // Skip the library's entry in a Cargo.toml, and commands that need files which the user creates.
     let commands =
         commands.filter(|command| !command.starts_with("= ") && !command.contains("*.jsonl") && !command.contains(" target/"));
     commands.map(|command| command.split(" < ").next().unwrap_or_default().to_owned()).collect()
 }
 
-/// Splits a command as a shell does, as far as quotes go.
+/// Splits a command into words, handling quotes as a shell does.
 fn words(command: &str) -> Vec<String> {
     let (mut words, mut word, mut quote) = (Vec::new(), None::<String>, None);
     for letter in command.chars() {

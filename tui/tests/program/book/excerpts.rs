@@ -1,5 +1,5 @@
-//! The outputs that the book shows: how each is made, and which lines of it are kept. The chapters' own stand in the files
-//! of their part of the book, the museum's in `museum`.
+//! Defines the outputs that the book shows: the command for each output and the lines to keep. Each part of the book has its own
+//! file, and the museum's outputs are in `museum`.
 
 use std::borrow::Cow;
 
@@ -15,22 +15,22 @@ mod time_and_keys;
 mod transactions;
 mod uses;
 
-/// From the line that has the first text to the next that has the second, several times; nothing named keeps all. A ` … ` stands for
-/// any words between two parts of a text.
+/// Ranges of lines to keep. Each range starts at the line that contains the first text and ends at the next line that contains the
+/// second. An empty list keeps all lines. In a text, ` … ` matches anything.
 pub type Keep = &'static [(&'static str, &'static str)];
 
-/// One output.
+/// An output that the book shows.
 #[derive(Clone)]
 pub struct Excerpt {
-    /// Its name in the comment above the block that shows it.
+    /// The name in the comment above the block.
     pub file: Cow<'static, str>,
-    /// The arguments of `tribunal`, as in a shell.
+    /// The arguments of `tribunal`, in shell syntax.
     pub command: Cow<'static, str>,
-    /// Which lines are kept, as a [`Keep`] says it.
+    /// The lines to keep, as described for [`Keep`].
     pub keep: Cow<'static, [(&'static str, &'static str)]>,
 }
 
-/// All of the chapters, part by part.
+/// The excerpts of all chapters, grouped by part of the book.
 pub const CHAPTERS: &[&[Excerpt]] = &[
     one_log::ONE_LOG,
     replication::REPLICATION,
@@ -49,7 +49,7 @@ pub const fn excerpt(file: &'static str, command: &'static str, keep: Keep) -> E
     Excerpt { file: Cow::Borrowed(file), command: Cow::Borrowed(command), keep: Cow::Borrowed(keep) }
 }
 
-/// Keeps the one line that has this text.
+/// Keeps the line that contains this text.
 pub const fn line(what: &'static str) -> (&'static str, &'static str) {
     (what, what)
 }

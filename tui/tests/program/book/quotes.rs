@@ -1,15 +1,15 @@
-//! What a page quotes is what the reader's terminal prints for the command that the page shows.
+//! Tests that each output in the book is shown with the command that prints it.
 //!
-//! The command of an output is in the last block of commands above it, or it is that of the output before, or it stands in the output's
-//! first line, behind a `$`. Write `$ ` there, and `UPDATE_BOOK=1` fills in the rest.
+//! The command must be in the last block of commands above the output, be the command of the previous output, or follow a `$` in
+//! the first line of the output. If that line contains only `$ `, `UPDATE_BOOK=1` fills in the command.
 
 use super::excerpts::Excerpt;
 use super::{excerpts, pages};
 
-/// Begins the line that names the command of an output.
+/// The start of the line that contains an output's command.
 pub const PROMPT: &str = "$ ";
 
-/// Stands between a command and a part of its output.
+/// The sentence between a command and an excerpt of its output.
 pub const CUT: &str = "The output includes:";
 
 pub fn prompt(excerpt: &Excerpt) -> String {
@@ -49,7 +49,7 @@ fn every_output_stands_below_the_command_that_prints_it() {
                 }
                 continue;
             };
-            // A frame of the screen has its command in it, and code has none.
+            // A frame of the terminal UI includes its command, and source code has no command.
             if let Some(excerpt) = excerpts.iter().find(|excerpt| excerpt.file == shown && !shown.starts_with("watch ")) {
                 let command = typed(excerpt);
                 let has_prompt = block.first().is_some_and(|first| *first == prompt(excerpt));

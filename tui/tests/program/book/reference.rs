@@ -1,4 +1,4 @@
-//! The pages for looking things up are complete: their lists are those of the program, and what they name is there.
+//! Tests that the reference pages are complete: their lists match the program, and everything that they name exists.
 
 use std::fs;
 use std::process::Command;
@@ -9,7 +9,7 @@ use super::{book, code_spans, compare, files_below, links, report, root, text};
 
 #[test]
 fn the_page_of_checks_has_every_claim() {
-    let mut table = String::from("| check | its claim | cases that test it |\n|---|---|---|\n");
+    let mut table = String::from("| check | guarantee | cases that exercise it |\n|---|---|---|\n");
     for claim in CLAIMS {
         table += &format!("| `{}` | {} | {} |\n", claim.name, claim.sentence, claim.needs);
     }
@@ -18,12 +18,12 @@ fn the_page_of_checks_has_every_claim() {
 
 #[test]
 fn the_page_of_commands_has_every_command_and_option() {
-    let table = format!("| command | what it does | options |\n|---|---|---|\n{}", rows_below(&[]));
+    let table = format!("| command | description | options |\n|---|---|---|\n{}", rows_below(&[]));
     assert!(table.contains("| `learn next` |") && table.contains("`--seed`"), "the help was not understood:\n{table}");
     compare_table("commands.md", &table);
 }
 
-/// A row for each command below this one, and for those below them.
+/// Returns a table row for each subcommand of `command`, recursively.
 fn rows_below(command: &[&str]) -> String {
     let mut rows = String::new();
     let list = help(command);
@@ -43,7 +43,7 @@ fn rows_below(command: &[&str]) -> String {
     rows
 }
 
-/// The option that a line of the help explains: `--output` of `  -o, --output <FILE>  Where to write it`.
+/// Returns the option that a help line describes, such as `--output` for `  -o, --output <FILE>  The output file`.
 fn option_of(line: &str) -> Option<&str> {
     let is_option = line.starts_with("  -") || line.starts_with("      --");
     line.split_whitespace().take(2).find(|word| is_option && word.starts_with("--") && *word != "--help")
@@ -53,7 +53,7 @@ fn help(command: &[&str]) -> String {
     text(&Command::new(env!("CARGO_BIN_EXE_tribunal")).args(command).arg("-h").env("NO_COLOR", "1").output().expect("it was built"))
 }
 
-/// The table stands between `<!-- table -->` and `<!-- /table -->`.
+/// Compares the text between `<!-- table -->` and `<!-- /table -->` with `table`.
 fn compare_table(page: &str, table: &str) {
     let path = book().join(page);
     let there = fs::read_to_string(&path).expect("a page");
