@@ -1,27 +1,28 @@
-//! The glossary as a page, from the facts themselves.
+//! Generates the book's list of events (`glossary.md`) from the event declarations.
 
 use tribunal::event::Fact;
 
-/// The page.
+/// Returns the page as Markdown.
 pub fn glossary() -> String {
     let subjects = [
-        ("client", "Producers, consumers and the administrator"),
+        ("client", "Producers, consumers and the admin client"),
         ("replica", "Leaders, followers, the ISR and the high watermark"),
-        ("log", "What a replica's log does"),
-        ("controller", "What the controller decides"),
-        ("raft", "The metadata log and its quorum"),
-        ("group", "Groups and their coordinator"),
-        ("transaction", "Transactions and their coordinator"),
+        ("log", "Partition logs"),
+        ("controller", "The controller"),
+        ("raft", "The metadata quorum"),
+        ("group", "Consumer groups"),
+        ("transaction", "Transactions"),
         ("network", "Connections and messages"),
-        ("fault", "What is done to the world on purpose"),
-        ("world", "Processes, clocks, disks and the run itself"),
+        ("fault", "Injected faults"),
+        ("world", "Processes, clocks, disks and the simulation"),
     ];
     let all = Fact::glossary();
     let mut page = format!(
-        "# Events: every fact that can happen\n\n\
-         A run is a list of facts, and this is every fact there is: {} of them. Checks, the screen, `explain` and this book \
-         know\nthese and nothing else of a broker. The page is made from the source (`src/model/event/mod.rs`); each sentence stands \
-         above its\nfact there. In italics: what the fact tells besides its step, its time, its process and its cause.\n",
+        "# Events\n\n\
+         A run is a sequence of events, and this page lists all {} event types. The checks, the terminal UI, `explain` and this \
+         book\nget all of their information about a broker from these events.\n\n\
+         Every event has a step, a time, a process and a cause. The additional fields of each event type are shown in italics.\n\
+         This page is generated from the doc comments of the event types (see `src/model/event/mod.rs`).\n",
         all.len()
     );
     for entry in &all {
