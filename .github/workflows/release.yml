@@ -1,4 +1,5 @@
-# A tag such as v0.1.0, with the version of Cargo.toml, becomes a release: an archive for each system, the page as one file, checksums.
+# Publishes a release when a tag such as v0.1.0 is pushed. The tag must match the version in Cargo.toml. A release contains an archive
+# for each platform, the web page as a single file, and their checksums.
 name: release
 
 on:
@@ -13,12 +14,12 @@ defaults:
     shell: bash
 
 jobs:
-  # The site is the same for every system.
+  # The site is platform-independent, so it is built only once.
   site:
     runs-on: ubuntu-latest
     steps:
       - uses: actions/checkout@v4
-      - name: The tag is the version
+      - name: Check that the tag matches the version
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - run: rustup update stable && rustup default stable && rustup target add wasm32-unknown-unknown
       - run: web/build
@@ -32,11 +33,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # Not the newest Linux: the program needs at least the C library that it was built with.
+        # Use an older Ubuntu release, because the binary requires at least the glibc version that it was built against.
         os: [ubuntu-22.04, macos-latest, windows-latest]
     runs-on: ${{ matrix.os }}
     steps:
-      # Scenarios are built in, and their text is a part of a trace: Windows must not change their line ends.
+      # The text of the embedded scenarios is part of each trace, so Git must not convert their line endings on Windows.
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
@@ -60,7 +61,7 @@ jobs:
         with:
           pattern: pack-*
           path: packs
-      - name: One folder, with checksums
+      - name: Collect the artifacts and compute their checksums
         run: mkdir release && for file in packs/*/*; do cp "$file" release; done && cd release && sha256sum tribunal-* >SHA256SUMS
       - run: gh release create "$GITHUB_REF_NAME" release/* --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes
         env:

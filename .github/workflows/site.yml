@@ -1,5 +1,5 @@
-# Publishes the site with GitHub Pages. In a fork: allow Actions, choose "GitHub Actions" under Settings > Pages > Source, and run this
-# workflow once by hand. From then on each push to main publishes it.
+# Publishes the site to GitHub Pages. To set up publishing in a fork, enable Actions, select "GitHub Actions" under
+# Settings > Pages > Source, and run this workflow once manually. After that, every push to main publishes the site.
 name: site
 
 on:
