@@ -1,16 +1,12 @@
-//! One cluster over regions, and the traces of a session with two clusters and MirrorMaker 2.
+//! Defines the outputs for the pages on stretch clusters and on two clusters with MirrorMaker 2.
 
 use super::{Excerpt, excerpt, line};
 
 pub const REGIONS: &[Excerpt] = &[
-    excerpt("21-costs.txt", "run 21-three-regions --long", &[("what the distance costs", "packer in east")]),
-    excerpt(
-        "21-from-leader.txt",
-        "run 21-three-regions --set replica.selector.class=LeaderSelector --long",
-        &[line("packer in east")],
-    ),
-    excerpt("21-waits.txt", "run 21-three-regions --long", &[("kiosk … sends took", "metadata quorum … no leader")]),
-    excerpt("21-two.txt", "run 21-two-regions --long", &[("kiosk … sends unknown", "metadata quorum … no leader")]),
+    excerpt("21-costs.txt", "run 21-three-regions", &[("Median latencies", "packer in east")]),
+    excerpt("21-from-leader.txt", "run 21-three-regions --set replica.selector.class=LeaderSelector", &[line("packer in east")]),
+    excerpt("21-waits.txt", "run 21-three-regions", &[("kiosk … sends took", "metadata quorum … no leader")]),
+    excerpt("21-two.txt", "run 21-two-regions", &[("kiosk … unknown outcome", "metadata quorum … no leader")]),
     excerpt(
         "mirror-copied.txt",
         "watch book/src/traces/mirror-east.trace.gz --at 162.4s --partition west.orders-0 --snapshot 96x24",
