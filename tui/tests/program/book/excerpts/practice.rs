@@ -1,4 +1,4 @@
-//! The outputs of the first page, and of the chapters about work with Kafka from day to day.
+//! Excerpts for "What is Kafka?" and for the pages about developing and operating Kafka applications.
 
 use super::{Excerpt, excerpt, line};
 
@@ -9,19 +9,15 @@ pub const PRACTICE: &[Excerpt] = &[
         "first-tent.txt",
         "run web-shop --long",
         &[
-            line("shop ⇒ sends Bob to orders-1"),
-            line("appends orders-1 record 1 "),
-            ("b2   · replicates orders-1 record 1 ", "b1   · replicates orders-1 record 1 "),
-            line("acknowledgement of send 2 "),
-            line("warehouse ⇐ reads orders-1 record 1 "),
+            line("shop ⇒ sends \"Bob\" to orders-1"),
+            line("appends offset 1 to orders-1"),
+            ("b2   · replicates offset 1 of orders-1", "b1   · replicates offset 1 of orders-1"),
+            line("acknowledgment for \"Bob\""),
+            line("warehouse ⇐ reads offset 1 of orders-1"),
         ],
     ),
-    excerpt(
-        "outage-history.txt",
-        "check book/scenarios/lost-write.edn",
-        &[("violated ", "violated "), ("value 2", "value 2"), line("NOT VALID")],
-    ),
-    excerpt("14-helpers.txt", "run 14-lag --long", &[line("e-1  ⇒ subscribes"), line("assignment of packers for 2")]),
+    excerpt("outage-history.txt", "check book/scenarios/lost-write.edn", &[("violated ", "value 2"), line("FAILED: ")]),
+    excerpt("14-helpers.txt", "run 14-lag --long", &[line("e-1  ⇒ subscribes"), line("assignment of group packers for epoch 2")]),
     excerpt(
         "15-produce.txt",
         METRICS,
@@ -49,46 +45,46 @@ pub const PRACTICE: &[Excerpt] = &[
         ],
     ),
     excerpt("20-revoked.txt", "run 20-who-may-read --steps", &[("fault: 4s revoke", "cannot read orders-0")]),
-    excerpt("20-no-id.txt", "run 20-who-may-read --steps", &[line("refuses p2"), line("send 1 to orders-0 failed")]),
+    excerpt("20-no-id.txt", "run 20-who-may-read --steps", &[line("denies a request from p2"), line("p2   ! fails to send")]),
     excerpt(
         "20-password.txt",
         "run 20-who-may-read --steps",
-        &[line("changes the password of shop"), line("acknowledgement of send 4")],
+        &[line("changes the … password of shop"), line("acknowledgment for \"Dave\"")],
     ),
     excerpt(
         "20-reauth.txt",
         "run 20-who-may-read --set connections.max.reauth.ms=1000 --steps",
-        &[line("sends Dave"), line("refuses the login")],
+        &[line("sends \"Dave\""), line("fails to authenticate p1")],
     ),
     excerpt(
         "16-retry.txt",
         "run 16-one-bad-record --long",
         &[
-            line("has processed record 1 of orders-0"),
-            line("appends orders-retry-0 record 0"),
-            ("has processed record 2 of orders-0", "has processed record 2 of orders-0"),
-            line("has processed record 3 of orders-0"),
-            line("has processed record 4 of orders-0"),
+            line("processing offset 1 of orders-0"),
+            line("appends offset 0 to orders-retry-0"),
+            line("processing offset 2 of orders-0"),
+            line("processing offset 3 of orders-0"),
+            line("processing offset 4 of orders-0"),
         ],
     ),
     excerpt(
         "16-lift.txt",
         "run 16-one-bad-record --long",
-        &[line("lift ⇐ reads orders-retry-0 record 0"), line("lift · has processed record 0")],
+        &[line("lift ⇐ reads offset 0 of orders-retry-0"), line("lift · finishes processing offset 0")],
     ),
     excerpt(
         "16-stop.txt",
         "run 16-one-bad-record --long",
-        &[line("c1   · gives up orders-0"), line("c2   · reads orders-0 from 5")],
+        &[("c1   · revokes orders-0", "c1   ⇒ leaves group"), line("c2   · starts reading orders-0 at offset 5")],
     ),
     excerpt(
         "17-twice.txt",
         "run 03-commit-crash --long",
         &[
-            line("c1   · has processed record 6 of orders-0"),
+            line("c1   · finishes processing offset 6"),
             line("c1   ✖ crashes"),
-            line("c1   · reads orders-0 from 0"),
-            line("c1   · has processed record 0 of orders-0"),
+            line("c1   · starts reading orders-0 at offset 0"),
+            line("c1   · finishes processing offset 0"),
         ],
     ),
     excerpt(
@@ -96,36 +92,36 @@ pub const PRACTICE: &[Excerpt] = &[
         "run rolling-restart --long",
         &[
             line("b1   · receives SIGTERM"),
-            ("starts the controlled shutdown of b1", "elects b2 for orders-0 in e1 after b1"),
-            line("b1   · has shut down cleanly"),
+            ("starts the controlled shutdown of b1", "elects b2 as leader of orders-0"),
+            line("b1   · shuts down cleanly"),
             line("b1   ↺ restarts"),
             line("b2   · receives SIGTERM"),
-            line("clients: "),
+            line("Clients: "),
         ],
     ),
     excerpt(
         "18-add.txt",
         "run add-broker --long",
         &[
-            line("reassigns orders-0: adds b4, removes b1"),
+            line("starts reassigning orders-0"),
             line("completes the reassignment of orders-0"),
-            line("b4   ★ leads orders-0"),
+            line("b4   ★ becomes leader of orders-0"),
         ],
     ),
     excerpt(
         "18-rack.txt",
         "run rack-outage --long",
         &[
-            ("power off rack(north)", "b2   ✖ loses power"),
-            line("elects b3 for orders-0"),
-            line("elects b4 for orders-3"),
-            ("clients", "no write acknowledged"),
+            ("power off rack(north)", "k1   ✖ loses power"),
+            line("elects b3 as leader of orders-0"),
+            line("elects b4 as leader of orders-3"),
+            ("Clients", "no write acknowledged"),
         ],
     ),
     excerpt(
         "18-controller.txt",
         "run replace-controller --long",
-        &[line("k2   · uses the voter set k1, k2, k3, k4"), line("k2   · uses the voter set k2, k3, k4"), line("clients: ")],
+        &[line("k2   · adopts the voter set k1, k2, k3, k4"), line("k2   · adopts the voter set k2, k3, k4"), line("Clients: ")],
     ),
     excerpt(
         "19-none.txt",
@@ -144,5 +140,5 @@ pub const PRACTICE: &[Excerpt] = &[
     ),
 ];
 
-/// The requests to produce that one broker has had after 10 s.
+/// Keeps the line that counts the produce requests that one broker has received after 10 s.
 const REQUESTS: super::Keep = &[line("10000.000,\"b3\" … RequestsPerSec,request=Produce\"")];
