@@ -1,4 +1,4 @@
-//! What Kafka Streams and Kafka Connect store, from the traces of two sessions with them.
+//! Excerpts that show the internal topics of Kafka Streams and Kafka Connect, taken from two recorded sessions.
 
 use super::{Excerpt, excerpt, line};
 
