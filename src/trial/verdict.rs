@@ -35,7 +35,7 @@ impl Outcome {
     pub fn verdict_with_command(&self, check: &CheckResult, again: Option<&str>) -> Verdict {
         let verdict = Verdict::of(self.events(), check, again);
         // Fixes cannot be verified for a custom check. The rerun would not include that check, so every fix would appear to work.
-        let can_be_tried = is_violated(check) && claim(check.name).is_some();
+        let can_be_tried = (is_violated(check) || verdict.lost_record().is_some()) && claim(check.name).is_some();
         match self.scenario.as_deref().filter(|_| can_be_tried) {
             Some(scenario) => remedy::confirm(verdict, check, scenario, self.seed),
             None => verdict,
@@ -62,7 +62,7 @@ impl Outcome {
                 if !absent.is_empty() {
                     reasons.push(format!("{name} expects a violation of {}, which did not occur", check_names(&absent)));
                 }
-                reasons.extend(self.miscounts.iter().map(|miscount| format!("in {name}, {miscount}")));
+                reasons.extend(self.miscounts.iter().map(|miscount| format!("in {name}, the count of {miscount}")));
                 format!("FAILED: {}.", reasons.join("; "))
             }
             (Some(true), Some(lost)) if expected.is_empty() => {

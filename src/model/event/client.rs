@@ -38,7 +38,8 @@ facts! {
             Refused "fails to send {key} to {partition}: {code}" (key = sent_key(*send, *partition, event, ctx))
         /// A producer retried a batch.
         [504] SendRetried { partition: TopicPartition, first: SendId, records: u32, code: ErrorCode }
-            Sent "resends {records} to {partition} after {code}" (records = counted(*records, "record"))
+            Sent "resends {key}{others} to {partition} after {code}"
+            (key = sent_key(*first, *partition, event, ctx), others = optional(records.checked_sub(1).filter(|more| *more > 0), |more| format!(" and {more} more")))
         /// A consumer's position was set. The consumer's next fetch starts at `offset`.
         [505] PositionSet { partition: TopicPartition, offset: Offset, epoch: Option<LeaderEpoch>, why: PositionReason }
             Change "starts reading {partition} at offset {offset} ({why})"
@@ -79,6 +80,7 @@ facts! {
         /// `onPartitionsAssigned`).
         [516] PartitionsAssigned { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "is assigned {partitions}"
+            (partitions = if partitions.is_empty() { "no new partitions".to_owned() } else { ctx.named(partitions).to_string() })
         /// A consumer's partitions were revoked, and the consumer stopped processing their records (`onPartitionsRevoked`).
         [517] PartitionsRevoked { group: GroupId, epoch: i32, partitions: Arc<Vec<TopicPartition>> }
             Change "revokes {partitions}"
@@ -148,9 +150,10 @@ fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'
 
 /// Returns the quoted key of the record that `event` is about, by searching backward for the event that sent the record.
 fn sent_key(send: SendId, partition: TopicPartition, event: &Event, ctx: TextContext<'_>) -> String {
-    // A record is sent shortly before the request that carries it.
-    let start = event.trail.origin.some().or_else(|| event.trail.cause.some()).unwrap_or(event.step);
-    let mut earlier = (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev().filter_map(|step| event_at(ctx.events, Step(step)));
+    // A record is sent shortly before the request that carries it. A record that timed out has no such request.
+    let starts = [event.trail.origin.some(), Some(event.step)].into_iter().flatten();
+    let steps = starts.flat_map(|start| (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev());
+    let mut earlier = steps.filter_map(|step| event_at(ctx.events, Step(step)));
     let key = earlier.find_map(|earlier| match &earlier.fact {
         Fact::Client(ClientFact::SendInvoked { send: id, record, .. }) if earlier.process == event.process && *id == send => {
             Some(quoted_key(record, partition, ctx))

@@ -15,7 +15,7 @@ facts! {
     "world" WorldFact |event, ctx| {
         /// A run started. The event contains everything that is needed to reproduce the run.
         [700] RunStarted { run: Arc<RunFacts> }
-            Change "the run of {scenario} begins with seed 0x{seed:X}" (scenario = run.scenario.as_str(), seed = run.seed)
+            Change "the run of {scenario} begins with seed {seed:#x}" (scenario = run.scenario.as_str(), seed = run.seed)
         /// A run ended. A trace without this event is incomplete.
         [701] RunEnded { turns: u64 }
             Change "the run ends"

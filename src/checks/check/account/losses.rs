@@ -52,7 +52,7 @@ impl Cause {
             How::Unsynced => format!("{by} lost unsynced data in a power failure ({at})"),
             How::Corrupted => format!("{by} read corrupted data from its disk ({at})"),
             How::ReadBackShorter => format!("{by} recovered less data than it had written ({at})"),
-            How::CutToHighWatermark => format!("{by} truncated its log to its high watermark at {at} (truncation)"),
+            How::CutToHighWatermark => format!("{by} truncated its log to its high watermark at {at}"),
             How::CutByLeader => format!("{by} truncated its log at {at} to match an earlier leader"),
             How::AcksLeader => format!("acks=1 does not wait for followers, and {by} became leader at {at} without the data"),
             How::TakenForAnother => {

@@ -115,7 +115,7 @@ impl ProducerAccount {
         match refused.as_mut_slice() {
             [] => {}
             [only] => *only += &format!(": {}", self.places_of_failures()),
-            _ => refused.push(format!("destinations of these sends: {}", self.places_of_failures())),
+            _ => refused.push(format!("by partition, these sends were {}", self.places_of_failures())),
         }
         lines.extend(refused);
         if self.slow_sends > 0 {

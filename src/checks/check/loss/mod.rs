@@ -227,7 +227,8 @@ impl<'a> VerdictWriter<'a> {
 
     fn violation(&self, result: &CheckResult) -> Verdict {
         let mut lines = vec![self.headline(result, &result.detail)];
-        if let Some(event) = result.step.and_then(|step| self.event(step)) {
+        // `converges` is violated when its deadline passes, so the event at that step is unrelated.
+        if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|_| result.name != "converges") {
             let text = event.text(&self.names, self.events).words;
             lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));
         }

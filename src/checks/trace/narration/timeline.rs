@@ -4,7 +4,7 @@
 //! shows faults, elections, truncations and violations, and summarizes the events between them.
 
 use tribunal_model::event::{
-    ClientFact, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, ReplicaFact, TruncationReason, WorldFact, event_at,
+    ApiKey, ClientFact, Event, EventText, Fact, FaultFact, LogFact, Mark, Names, ReplicaFact, TruncationReason, WorldFact, event_at,
     is_internal,
 };
 use tribunal_model::ids::{BrokerId, Digest, LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
@@ -21,6 +21,8 @@ const LINES: usize = 14;
 const KEY_EVENTS_MAX: usize = 10;
 /// The maximum number of faults in the timeline of a lost record.
 const FAULTS_MAX: usize = 6;
+/// The maximum number of distinct write errors that are always shown.
+const ERRORS_MAX: usize = 3;
 
 /// One line of a timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,12 +63,24 @@ pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Timel
         pinned.drain(KEY_EVENTS_MAX / 2..pinned.len() - KEY_EVENTS_MAX / 2);
     }
     pinned.extend(violations);
+    pinned.extend(first_write_errors(events));
     let mut parts = fold::fold(events, names, &pinned, LINES);
     if parts.len() > 2 * LINES {
         // Too many kinds of events remain, so only the pinned events are shown.
         parts = pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
     }
     Narrator::new(events, names, None).lines(&parts)
+}
+
+/// Returns the first step at which each error rejected a write or failed a send. Such errors explain most outages without data loss.
+fn first_write_errors(events: &[Event]) -> impl Iterator<Item = Step> {
+    let mut seen = SortedSet::new();
+    let is_first = move |event: &&Event| match &event.fact {
+        Fact::Replica(ReplicaFact::RequestRefused { api: ApiKey::Produce, code, .. })
+        | Fact::Client(ClientFact::SendFailed { code, .. } | ClientFact::SendUnknown { code, .. }) => seen.insert(*code),
+        _ => false,
+    };
+    events.iter().filter(is_first).map(|event| event.step).take(ERRORS_MAX)
 }
 
 /// Returns the timeline of one lost record.
@@ -131,11 +145,13 @@ struct Narrator<'a> {
     view: View,
     /// The number of events that `view` has applied.
     applied: usize,
+    /// The step of the previous line.
+    previous: Option<Step>,
 }
 
 impl<'a> Narrator<'a> {
     fn new(events: &'a [Event], names: &'a Names, record: Option<&'a FollowedRecord>) -> Self {
-        Self { events, names, record, view: View::new(), applied: 0 }
+        Self { events, names, record, view: View::new(), applied: 0, previous: None }
     }
 
     /// Describes `parts`, which must be in the order of the run.
@@ -180,6 +196,7 @@ impl<'a> Narrator<'a> {
             },
             _ => self.about_record(event).unwrap_or_else(|| (process(), self.about_replica(event).unwrap_or(words))),
         };
+        self.previous = Some(event.step);
         TimelineLine { at: event.at, subject, text, mark: Some(mark) }
     }
 
@@ -236,7 +253,8 @@ impl<'a> Narrator<'a> {
         Some(match &event.fact {
             Fact::Client(ClientFact::SendAcknowledged { by: Some(leader), .. }) => {
                 let leader_name = self.names.process(ProcessId::Broker(*leader)).into_owned();
-                (leader_name, format!("acknowledges it at offset {offset}; {}", self.replication(record, *leader)))
+                let it = if self.previous == record.steps.first().copied() { "it" } else { "the record" };
+                (leader_name, format!("acknowledges {it} at offset {offset}; {}", self.replication(record, *leader)))
             }
             Fact::Replica(ReplicaFact::BecameLeader { end, .. }) if *end <= offset => {
                 (process, format!("becomes leader; its log ends before offset {offset}"))

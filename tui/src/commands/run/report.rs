@@ -181,6 +181,9 @@ impl Report<'_> {
                 self.printer.text(Color::Plain, &format!("\n{summary}"))?;
             }
         }
+        if self.outcome.stored_again > 0 {
+            self.printer.text(Color::Warning, &format!("\nDuplicates: the logs contain {}", counted(self.outcome.stored_again, "duplicate record")))?;
+        }
         if let Some(costs) = DistanceCosts::of(&self.scenario.geography, Some(trace)) {
             self.printer.text(Color::Plain, &format!("\n{}\n{}", costs.regions_text(), costs.costs_text()))?;
         }

@@ -61,6 +61,9 @@ impl StoryContext<'_> {
                     batch.leader_epoch.0
                 );
                 let hw = self.knows(*partition)?;
+                if self.after.partition(*partition)?.replicas.len() < 2 {
+                    return Some(what);
+                }
                 Some(format!("{what} No follower has fetched the new data yet, so the high watermark stays at {hw}."))
             }
             LogFact::RecordsReplicated { partition, from, batch } => Some(format!(
