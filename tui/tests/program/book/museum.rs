@@ -1,4 +1,4 @@
-//! The outputs that the pages of the museum show: of each exhibit its steps, and the runs side by side.
+//! The outputs that each museum page shows: the exhibit's timeline, and its results with and without the fix.
 
 use std::borrow::Cow;
 
@@ -12,19 +12,19 @@ use readers::READERS;
 use servers::SERVERS;
 use transactions::TRANSACTIONS;
 
-/// What the page of an exhibit shows.
+/// The parts of an exhibit's output that its page shows.
 struct Exhibit {
-    /// The arguments of `tribunal run`: its name, and what the run is given besides.
+    /// The arguments of `tribunal run`: the exhibit's name, followed by any options.
     run: &'static str,
-    /// What the last line has that is kept of the runs side by side.
+    /// A pattern for the last line to keep from the output of `tribunal museum`.
     sides_to: &'static str,
-    /// The steps of its run.
+    /// The lines to keep from the output of `tribunal run --steps`.
     steps: Keep,
 }
 
-/// The list of all exhibits, and what each page shows, in the order of the museum.
+/// Returns the excerpt that lists the exhibits, followed by the excerpts for each exhibit's page.
 pub fn museum() -> Vec<Excerpt> {
-    let list = excerpt("museum.txt", "museum", &[("The museum: ", "under truncation=kip-279")]);
+    let list = excerpt("museum.txt", "museum", &[("The museum reproduces", "with truncation=kip-279")]);
     std::iter::once(list).chain(SERVERS.iter().chain(TRANSACTIONS).chain(READERS).flat_map(Exhibit::shown)).collect()
 }
 
@@ -38,13 +38,13 @@ impl Exhibit {
         };
         [
             made("steps", format!("run {} --steps", self.run), Cow::Borrowed(self.steps)),
-            made("sides", format!("museum {name}"), Cow::Owned(vec![("  as written", self.sides_to)])),
+            made("sides", format!("museum {name}"), Cow::Owned(vec![("  original", self.sides_to)])),
         ]
     }
 }
 
-/// The command that plays the runs again stands below them.
-const AGAIN: &str = "    again ";
+/// Matches the replay command, which is the last line in the details of a violation.
+const REPLAY: &str = "    Replay ";
 
 const fn exhibit(run: &'static str, sides_to: &'static str, steps: Keep) -> Exhibit {
     Exhibit { run, sides_to, steps }
