@@ -227,8 +227,8 @@ impl<'a> VerdictWriter<'a> {
 
     fn violation(&self, result: &CheckResult) -> Verdict {
         let mut lines = vec![self.headline(result, &result.detail)];
-        // `converges` is violated when its deadline passes, so the event at that step is unrelated.
-        if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|_| result.name != "converges") {
+        // A check that waits for a deadline is violated at whichever routine event comes next, and that event explains nothing.
+        if let Some(event) = result.step.and_then(|step| self.event(step)).filter(|event| event.is_beat()) {
             let text = event.text(&self.names, self.events).words;
             lines.push(line("Event", &format!("{} {text}", self.names.process(event.process))));
         }

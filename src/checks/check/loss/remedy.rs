@@ -9,9 +9,9 @@ use tribunal_model::event::{Acks, TruncationReason};
 /// Returns the main cause of the loss as a sentence.
 pub(super) fn cause(story: &LossStory<'_>) -> String {
     let (holders, destroyed) = (story.copies.holders.len(), destroyed_replicas(story));
-    let disk_losses = removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. }));
+    let disk_losses = removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. })).count();
     // An election cannot have lost a record that was on no disk.
-    let is_lost_on_every_disk = disk_losses.count() >= holders.max(2);
+    let is_lost_on_every_disk = disk_losses >= holders.max(2);
     match () {
         () if used_high_watermark(story) => "A follower truncated its log to its own high watermark, as Kafka did before KIP-101.",
         () if story.replicas < 2 => "The replication factor is 1, and the only replica lost the record.",
@@ -21,7 +21,7 @@ pub(super) fn cause(story: &LossStory<'_>) -> String {
             "In an unclean election, a replica that did not have the record became the leader."
         }
         () if holders < 2 => "The ISR had shrunk to the leader, so only one replica had the record when it was acknowledged.",
-        () if needs_eligible_leaders(story) => {
+        () if story.was_elsewhere && disk_losses > 0 => {
             "A replica that had lost data in a crash became the leader, although another replica still had the record."
         }
         () if destroyed > 0 => {
