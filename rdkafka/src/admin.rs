@@ -234,13 +234,13 @@ pub struct AlterConfig<'a> {
 }
 
 impl<'a> AlterConfig<'a> {
-    /// Creates an empty change for a resource.
+    /// Creates an empty configuration change for a resource.
     #[must_use]
     pub fn new(specifier: ResourceSpecifier<'a>) -> Self {
         Self { specifier, entries: HashMap::new() }
     }
 
-    /// Sets a key to a new value.
+    /// Sets a configuration key to a new value.
     #[must_use]
     pub fn set(mut self, key: &'a str, value: &'a str) -> Self {
         self.entries.insert(key, value);
@@ -457,7 +457,7 @@ impl<C: ClientContext> AdminClient<C> {
     }
 }
 
-/// Returns the most recent result for each name.
+/// Returns the most recent result for each topic or group in `names`.
 fn results(names: Vec<String>, errors: &[(String, Option<tribunal::error::ErrorCode>)]) -> Vec<TopicResult> {
     let result = |name: String| match errors.iter().rfind(|(other, _)| *other == name) {
         Some((_, Some(code))) => Err((name, RDKafkaErrorCode::of(*code))),

@@ -21,7 +21,7 @@ pub trait ClientContext: Send + Sync {
         let _ = (level, fac, log_message);
     }
 
-    /// Called when the client encounters an error that no method call returns.
+    /// Called when the client encounters an error that is not tied to a method call.
     fn error(&self, error: KafkaError, reason: &str) {
         let _ = (error, reason);
     }
@@ -43,7 +43,8 @@ pub struct Client<C: ClientContext = DefaultClientContext> {
     admin: OnceLock<KafkaClient>,
 }
 
-/// Returns the error for creating a client outside a simulated service, where no cluster exists.
+/// Returns the error that is reported when a client is created outside a simulated service, where there is no cluster to connect
+/// to.
 pub(crate) fn no_service() -> KafkaError {
     let why = "there is no simulated service here: run this function with `tribunal::service`, or build without the \
          `simulation` feature";
@@ -119,7 +120,7 @@ impl<C: ClientContext> Client<C> {
     ) -> Result<Vec<(OffsetSpec, i32, Option<i64>)>, RDKafkaErrorCode> {
         let since = since.map(tribunal::time::Timestamp);
         let responses = self.ask(Command::Group(GroupOrder::ListOffsets(topic.to_owned(), since)), timeout)?;
-        // The admin operation requests one kind of offset at a time, from one leader at a time.
+        // The admin client's ListOffsets operation queries one leader at a time, and each request asks for only one kind of offset.
         let mut seen: Vec<i32> = Vec::new();
         let mut kinds =
             [Some(OffsetSpec::Earliest), Some(OffsetSpec::Latest), since.map(OffsetSpec::Timestamp)].into_iter().flatten();

@@ -112,7 +112,7 @@ impl ClientConfig {
         self.get(key).map_or(default, |value| value == "true" || value == "1")
     }
 
-    /// Returns the value of the first alias in `names` that is set.
+    /// Returns the value of the first configuration key in `names` that is set. The keys are aliases for the same setting.
     fn first(&self, names: &[&str]) -> Option<&str> {
         names.iter().find_map(|name| self.get(name))
     }

@@ -1,6 +1,6 @@
 //! A drop-in replacement for the [`rdkafka`](https://docs.rs/rdkafka/0.40) crate, for testing services against a simulated cluster.
 //!
-//! With the `simulation` feature, clients run inside the current simulated service (see
+//! With the `simulation` feature, the clients belong to the application that is running inside the simulation (see
 //! [`tribunal::service`](fn@tribunal::service)). Without the feature, this crate re-exports `rdkafka`. To use the crate, change one
 //! dependency in `Cargo.toml` and enable the feature for tests:
 //!

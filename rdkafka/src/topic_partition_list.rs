@@ -103,7 +103,8 @@ impl TopicPartitionListElem<'_> {
         &self.0.topic
     }
 
-    /// Returns this partition's error. A simulated client instead reports the first error as the result for the whole list.
+    /// Returns this partition's error. A simulated client never sets per-partition errors, because the whole call fails with the
+    /// first error.
     ///
     /// # Errors
     /// This method never fails in the simulation.

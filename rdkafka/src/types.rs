@@ -216,7 +216,8 @@ codes! {
 }
 
 impl RDKafkaErrorCode {
-    /// Converts a simulator error, which is either a Kafka error or a client-side error that librdkafka has its own code for.
+    /// Converts a simulator error code to librdkafka's code. The error is either a Kafka protocol error or a client-side error, for
+    /// which librdkafka defines separate codes.
     pub(crate) fn of(code: tribunal::error::ErrorCode) -> Self {
         Self::from_number(code.number())
     }

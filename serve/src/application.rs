@@ -1,4 +1,4 @@
-//! Monitors the applications that use a served cluster, for `tribunal test`.
+//! Monitors the applications that connect to the simulated cluster during `tribunal test`.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,14 +29,15 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Records that the command has exited. Later faults no longer test anything, and clients that remain connected are tracked.
+    /// Records that the command under test has exited. From this point on, injected faults no longer test anything, and the clients
+    /// that are still connected are tracked.
     pub fn end_of_command(&mut self) {
         self.applications.end();
         self.connected = Some(BTreeSet::new());
     }
 }
 
-/// A host that monitors its cluster's applications.
+/// A [`Host`] wrapper that monitors the applications connected to the cluster.
 pub struct Watched {
     host: Host,
     seen: Rc<RefCell<Seen>>,
@@ -46,7 +47,7 @@ pub struct Watched {
 }
 
 impl Watched {
-    /// Wraps a host and returns it together with a shared handle to the observations.
+    /// Wraps a [`Host`], and returns the wrapper together with a shared handle to the observed application behavior.
     #[must_use]
     pub fn new(host: Host) -> (Self, Rc<RefCell<Seen>>) {
         let seen = Rc::<RefCell<Seen>>::default();

@@ -22,7 +22,7 @@ pub(crate) enum CallPlan {
     Close,
 }
 
-/// A continuation that receives one response per request, in request order.
+/// A callback that receives one broker response per request, in request order.
 pub(crate) type Finish = Box<dyn FnOnce(Vec<Response>, &BrokerCluster<'_>) -> CallPlan>;
 
 /// The context of a client request: everything except the request body.
@@ -39,7 +39,7 @@ pub(crate) struct ClientCall<'c> {
 }
 
 impl CallPlan {
-    /// Returns whether the plan consists of exactly one request for this API.
+    /// Returns whether this `CallPlan` sends exactly one request to the broker, and that request has the API key `key`.
     pub fn is_request_of(&self, key: i16) -> bool {
         match self {
             Self::Ask(requests, _) => matches!(&requests[..], [request] if i16::from(request.api() as u8) == key),

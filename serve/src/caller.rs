@@ -1,4 +1,5 @@
-//! Communication between the host and other threads. Other threads wake the host, and the host passes them messages for the user.
+//! Communication between the server thread (`Host`) and other threads. Other threads can wake the server thread and collect its
+//! messages for the user.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +14,7 @@ enum Sleeper {
     Parked(std::thread::Thread),
 }
 
-/// Wakes a served cluster from another thread.
+/// A handle that wakes a cluster's server thread from another thread.
 #[derive(Clone, Debug)]
 pub struct Caller {
     sleeper: Arc<Sleeper>,
@@ -27,7 +28,8 @@ impl Caller {
         Self::of(Sleeper::Host(waker))
     }
 
-    /// Creates a caller that unparks the current thread, for a thread that supervises clusters running on other threads.
+    /// Creates a `Caller` that unparks the current thread. Use this constructor in a thread that supervises clusters running on
+    /// other threads.
     #[must_use]
     pub fn of_this_thread() -> Self {
         Self::of(Sleeper::Parked(std::thread::current()))
@@ -45,7 +47,7 @@ impl Caller {
     pub fn call(&self) {
         self.is_calling.store(true, Ordering::Relaxed);
         match &*self.sleeper {
-            // The host checks the flag at least ten times per second, so a lost wakeup only causes a delay.
+            // The server thread checks the wakeup flag at least ten times per second, so a lost wakeup only causes a delay.
             Sleeper::Host(waker) => drop(waker.wake()),
             Sleeper::Parked(thread) => thread.unpark(),
         }
@@ -62,7 +64,8 @@ impl Caller {
         std::mem::take(&mut self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Returns the rejections since the last call. Each kind of rejection is reported once per client.
+    /// Returns messages about the requests that were rejected since the last call. Each kind of rejection is reported once per
+    /// client.
     #[must_use]
     pub fn take_refusals(&self) -> Vec<String> {
         std::mem::take(&mut self.refusals.lock().unwrap_or_else(PoisonError::into_inner))

@@ -37,11 +37,11 @@ pub(crate) struct BrokerCluster<'w> {
     pub client: Option<&'w Identity>,
 }
 
-/// Kafka's topic IDs are random, but a simulated topic ID is this prefix followed by the topic's number.
+/// Kafka's topic IDs are random, but a simulated topic ID is this prefix followed by the topic's internal numeric ID.
 const TOPIC_ID_PREFIX: [u8; 12] = *b"Tribunal\0\0\0\0";
 
-/// How long a broker tries to forward a client's request to a controller, regardless of the timeout in the request. If no
-/// controller is reachable, the client's call therefore fails after `default.api.timeout.ms`. Source: `BrokerServer`
+/// The maximum time that a broker spends trying to forward a client's request to a controller, regardless of the timeout in the
+/// request. If no controller is reachable, the client's call therefore fails after `default.api.timeout.ms`. Source: `BrokerServer`
 /// (`retryTimeoutMs`).
 pub(crate) const FORWARDING_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -107,8 +107,9 @@ impl<'w> BrokerCluster<'w> {
         self.partition_to(Operation::Describe, name, id, index)
     }
 
-    /// Resolves a partition for a request that requires permission for `operation`. The broker authorizes access to existing
-    /// topics. Missing topics are authorized here, so that an unauthorized client cannot learn whether a topic exists.
+    /// Resolves a partition for a request that needs permission to perform `operation`. The broker authorizes access to existing
+    /// topics. If the topic does not exist, this method checks the permission itself, so that an unauthorized client cannot learn
+    /// whether a topic exists.
     pub fn partition_to(&self, operation: Operation, name: &str, id: Uuid, index: i32) -> Result<TopicPartition, ErrorCode> {
         let topic = self.topic(name, id);
         if id == Uuid::default() && (topic.is_err() || index < 0) {
@@ -119,8 +120,8 @@ impl<'w> BrokerCluster<'w> {
         Ok(TopicPartition::new(topic, PartitionIndex(index)))
     }
 
-    /// Returns the last stable offset of a partition on this broker. The model's responses include this offset only for consumers
-    /// that need it.
+    /// Returns the last stable offset of a partition on this broker. The simulated broker includes the last stable offset in its
+    /// responses only for consumers that need it.
     pub fn last_stable_offset(&self, partition: TopicPartition) -> Option<Offset> {
         self.replicas.get(partition).map(Partition::last_stable_offset)
     }
@@ -161,7 +162,7 @@ pub(crate) fn number_of(error: Option<ErrorCode>) -> i16 {
     error.map_or(code::NONE, ErrorCode::number)
 }
 
-/// Converts the model's numeric types to their wire types. Values that do not fit saturate at the maximum.
+/// Converts the simulator's numeric types to their wire types. Values that do not fit saturate at the maximum.
 pub(crate) trait OnWire {
     type Number;
     fn on_wire(self) -> Self::Number;

@@ -64,8 +64,8 @@ pub(crate) struct ClientConnection {
     pub pending: Option<Pending>,
     /// A request that is waiting for its application to be assigned a simulated process.
     pub parked: Option<Bytes>,
-    /// Whether the current request was translated into other requests, so that the simulator must be notified when it completes.
-    /// See `World::begin_call`.
+    /// Whether the current client request was translated into other broker requests. If so, the simulator must be notified when the
+    /// client request completes. See `World::begin_call`.
     pub is_in_parts: bool,
     pub tls: Option<Tls>,
     /// The SASL state, if the port uses SASL.
@@ -76,7 +76,8 @@ pub(crate) struct ClientConnection {
     pub login_failure: Option<Vec<u8>>,
     input: BytesMut,
     output: VecDeque<Bytes>,
-    /// Whether the socket may have more data. Readiness is edge-triggered, so the flag must be remembered.
+    /// Whether the socket may have more data. Readiness events are edge-triggered, so the connection must remember that its socket
+    /// is readable.
     pub is_readable: bool,
 }
 

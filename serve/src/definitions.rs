@@ -1,7 +1,7 @@
 //! Kafka's definitions of the broker and topic configuration keys, including types, defaults and valid values.
 //!
-//! The model only knows the keys that affect the simulation. Clients expect every key, with Kafka's types and Kafka's error
-//! messages for invalid values. The definitions come from the table in [`known`].
+//! The simulator models only the configuration keys that affect the simulation. External clients expect every configuration key to
+//! exist, with Kafka's types and Kafka's error messages for invalid values. The definitions come from the table in [`known`].
 
 use tribunal::config::{Owner, known};
 
@@ -38,7 +38,7 @@ pub(crate) struct Definition {
     range: &'static str,
 }
 
-/// Returns the broker or topic keys sorted by name. Internal keys are omitted, because a broker does not list them.
+/// Returns the broker or topic configuration keys sorted by name. Internal keys are omitted, because a broker does not list them.
 pub(crate) fn of(owner: Owner) -> impl Iterator<Item = Definition> {
     known::rows(owner).filter(|row| row.is_defined() && !row.is_internal).map(
         |known::Row { name, kind, default, range, .. }| {

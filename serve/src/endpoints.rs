@@ -6,7 +6,7 @@ use std::str::FromStr;
 use thiserror::Error;
 use tribunal::ids::BrokerId;
 
-/// An error in assigning addresses to the brokers.
+/// An error that occurs while assigning addresses to the brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum AddressError {
     #[error("`{host}` is not an address of this machine: {why}")]
@@ -51,8 +51,8 @@ pub struct Endpoints {
     /// The host name as the user specified it, which is advertised to clients.
     host: String,
     ip: IpAddr,
-    /// The ports in broker ID order, starting at broker 1. Port 0 requests any free port and is replaced once the broker is
-    /// listening.
+    /// The ports in broker ID order, starting at broker 1. A value of 0 selects any free port and is replaced by the actual port
+    /// once the broker is listening.
     ports: Vec<u16>,
     /// The advertised addresses in broker ID order, starting at broker 1. If the list is empty, the listen addresses are
     /// advertised.
@@ -76,7 +76,7 @@ impl Endpoints {
 
     /// Sets the advertised addresses.
     ///
-    /// Returns an error unless there is exactly one address or one address per broker, or if the ports would exceed 65535.
+    /// Returns an error if the list has neither a single address nor one address per broker, or if a port would exceed 65535.
     pub fn advertise(mut self, Advertised(told): &Advertised) -> Result<Self, AddressError> {
         let brokers = u16::try_from(self.ports.len()).unwrap_or(u16::MAX);
         self.told = match told.as_slice() {
@@ -134,7 +134,7 @@ impl Endpoints {
     }
 
     /// Returns the address to advertise to a client. `local` is the address that the client connected to. If the brokers listen on
-    /// all interfaces, `local` is the only address that the client is known to be able to reach.
+    /// all interfaces, only `local` is known to be reachable from the client.
     pub(crate) fn advertised(&self, broker: BrokerId, local: IpAddr) -> (String, u16) {
         let own = || if self.ip.is_unspecified() { local.to_canonical().to_string() } else { self.host.clone() };
         self.told_of(broker).cloned().unwrap_or_else(|| (own(), self.port(broker)))

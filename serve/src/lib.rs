@@ -3,16 +3,16 @@
 //! * [`Served`] runs a cluster inside a test process.
 //! * [`open()`] opens the brokers' ports and makes a session run in real time.
 //! * [`host`] owns the sockets and the wall clock, and passes requests between clients and the simulator.
-//! * `port` manages a broker's listener, and `caller` lets other threads wake the host.
+//! * `port` manages a broker's listener, and `caller` lets other threads wake the server thread.
 //! * `connection` holds one socket's buffers and its in-flight request.
 //! * `call` maps a client request to simulated requests, and their responses to a client response.
-//! * `apis` translates between Kafka's messages and the model's messages, with one file per API family.
+//! * `apis` translates between Kafka's messages and the simulator's internal messages, with one file per API family.
 //! * `cluster` exposes the broker state that the translation needs, such as topic names, topic IDs and broker addresses.
 //! * [`security`] implements SASL and TLS, including passwords and certificates. `rights` checks a client's permissions.
-//! * `line` models the link to another served cluster and decides which applications use it.
+//! * `line` models the link to a second simulated cluster and decides which applications use that link.
 //! * [`limits`] holds the settings of Kafka's socket server.
 //! * `definitions` holds Kafka's types, defaults and valid values for configuration keys.
-//! * `sessions` implements incremental fetch sessions (KIP-227), which the model lacks.
+//! * `sessions` implements incremental fetch sessions (KIP-227), which the simulated brokers do not support.
 //! * `recording` records a session's trace, and [`application`] tracks what happened to the clients' records.
 //!
 //! Invariant: a single thread does all the work. The cluster's state machines know nothing about sockets, and the translation layer

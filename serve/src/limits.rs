@@ -1,7 +1,7 @@
 //! The settings of Kafka's socket server: the idle timeout, the connection limit and the maximum message sizes.
 //!
-//! A simulated cluster has no sockets, so the model does not include these keys. As in Kafka, a dynamic setting takes precedence
-//! over the broker's configuration file, which takes precedence over Kafka's default.
+//! A simulated cluster has no sockets, so the simulator's broker configuration does not include the socket settings. As in Kafka, a
+//! dynamic setting takes precedence over the broker's configuration file, which takes precedence over Kafka's default.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -19,10 +19,10 @@ const PER_IP_MAX: &str = "max.connections.per.ip";
 const REQUEST_MAX: &str = "socket.request.max.bytes";
 const FETCH_MAX: &str = "fetch.max.bytes";
 
-/// The keys that affect a served cluster but have no effect in a purely simulated run.
+/// The configuration keys that affect external clients' connections but have no effect in a purely simulated run.
 pub const HOST_KEYS: [&str; 4] = [IDLE_MAX, PER_IP_MAX, REQUEST_MAX, FETCH_MAX];
 
-/// The cluster ID that is used when only one cluster is served.
+/// The cluster ID that is used unless the cluster is one of a linked pair.
 const CLUSTER_ID: &str = "TribunalServesTheseAAA";
 
 /// The socket settings that the scenario applies to all brokers.

@@ -1,15 +1,15 @@
-//! The network link to another served cluster.
+//! The network link to a second simulated cluster.
 //!
-//! Clusters do not communicate directly. The link carries the traffic of applications that run next to one cluster and connect to
-//! the other, and a broker can only recognize those applications by their `client.id`. All remote applications share one process,
-//! named after the other cluster, so a network partition also affects applications that connect later.
+//! Clusters do not communicate directly. The link carries the traffic of applications that are colocated with one cluster and
+//! connect to the other. A broker can recognize these remote applications only by their `client.id`. All remote applications share
+//! one process, named after the other cluster, so a network partition also affects applications that connect later.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tribunal::event::{Event, Fact, FaultFact, FaultIndex};
 
-/// A host's view of the cluster at the other end of the link.
+/// The local view of the cluster at the other end of the inter-cluster link.
 pub struct OtherCluster {
     pub name: String,
     /// Set to true once an application has connected over the link.
@@ -19,7 +19,7 @@ pub struct OtherCluster {
 }
 
 impl OtherCluster {
-    /// Returns the shared process name if the application runs next to the other cluster.
+    /// Returns the name of the process that all remote applications share, if the application is colocated with the other cluster.
     pub(crate) fn process_for(&self, client: &str) -> Option<&str> {
         let is_far = is_beside(&self.name, client);
         self.is_crossed.fetch_or(is_far, Ordering::Relaxed);
@@ -33,11 +33,11 @@ impl OtherCluster {
     }
 }
 
-/// Returns whether the application with this `client.id` runs next to the other cluster.
+/// Returns whether the application with this `client.id` is colocated with the other cluster.
 fn is_beside(other: &str, client: &str) -> bool {
-    // MirrorMaker 2 runs next to its target cluster, whatever aliases it uses for the two clusters. Its client IDs have the form
-    // `west->east|CONNECTOR|ROLE`, where the role identifies the cluster that the client connects to (`MirrorConnectorConfig`). The
-    // worker's own clients, such as `west-mm2-west->east-configs`, connect to the target cluster.
+    // MirrorMaker 2 is colocated with its target cluster, regardless of the aliases that it uses for the two clusters. Its client
+    // IDs have the form `west->east|CONNECTOR|ROLE`, where the role identifies the cluster that the client connects to
+    // (`MirrorConnectorConfig`). The worker's own clients, such as `west-mm2-west->east-configs`, connect to the target cluster.
     if client.contains("->") {
         let role = client.rsplit_once('|').map_or("", |(_, role)| role);
         return role == "replication-consumer" || role.contains("-source-");

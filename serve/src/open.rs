@@ -44,7 +44,7 @@ pub fn open_at(live: &mut Live, listen: Listen<'_>, gate: impl FnOnce(Host) -> B
     Ok(opened)
 }
 
-/// An error in opening ports that use TLS or SASL.
+/// An error that occurs while opening ports that use TLS or SASL.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     #[error(transparent)]
@@ -55,15 +55,16 @@ pub enum OpenError {
 
 /// Like [`open_at`], but enables TLS, SASL or both if `protection` is set.
 ///
-/// In addition to the errors from [`open_at`], returns an error if the client files cannot be written or the cluster lacks the
-/// users that they require.
+/// In addition to the errors from [`open_at`], returns an error if the clients' credential files cannot be written or the required
+/// users do not exist in the cluster.
 pub fn open_protected(
     live: &mut Live,
     listen: Listen<'_>,
     protection: Option<&Protection>,
     gate: impl FnOnce(Host) -> Box<dyn Gate>,
 ) -> Result<(Opened, Protected), OpenError> {
-    // Bind the ports first. If they are in use, the client files may belong to a running cluster and must not be overwritten.
+    // Bind the ports first. If they are in use, the existing credential files may belong to a running cluster and must not be
+    // overwritten.
     let (mut host, opened) = bind(live, listen)?;
     let mechanisms = live.cluster_setting(MECHANISMS_KEY);
     let secure = |protection| {

@@ -55,7 +55,7 @@ impl Port {
     }
 }
 
-/// Binds a listener and registers it with the broker's ID as its token.
+/// Binds a listener and registers it for polling, using the broker ID as the `mio` token.
 fn listen(broker: BrokerId, poll: &Poll, endpoints: &Endpoints) -> io::Result<TcpListener> {
     let mut listener = TcpListener::bind(endpoints.listener(broker))?;
     poll.registry().register(&mut listener, Token(usize::from(broker.0)), Interest::READABLE)?;

@@ -1,8 +1,8 @@
 //! Records a session's trace, which contains every simulated event as well as the applications' sends and acknowledgments.
 //!
-//! A simulated producer reports its own sends, and the checks compare those sends with the logs. For an external client, this
-//! module derives the same events from the batches in its Produce requests. The checks can then verify that every acknowledged
-//! record is still readable.
+//! A simulated producer emits an event for each record that it sends, and the invariant checks compare those events with the logs.
+//! For an external client, this module derives the same events from the batches in its Produce requests. The invariant checks can
+//! then verify that every acknowledged record is still readable.
 
 use std::collections::VecDeque;
 use std::panic::Location;
@@ -18,7 +18,8 @@ use tribunal::sim::world::World;
 use tribunal::trace::TraceError;
 use tribunal::trace::stream::TraceStream;
 
-/// The maximum trace size in bytes. The limit allows a few million events, which `watch` can still open.
+/// The maximum trace size in bytes. A trace of this size holds a few million events and is still small enough for `tribunal watch`
+/// to open.
 const BYTES_MAX: u64 = 256 << 20;
 
 /// Records a session's events, up to a size limit.

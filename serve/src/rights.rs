@@ -1,5 +1,5 @@
-//! Authorization for responses that the handlers produce without consulting the broker. These responses cover requests that the
-//! model lacks, topics that do not exist, and validate-only requests.
+//! Authorization for responses that the handlers produce without consulting the broker. These responses cover APIs that the
+//! simulated broker does not implement, topics that do not exist, and validate-only requests.
 
 use tribunal::error::ErrorCode;
 use tribunal::security::{CLUSTER_NAME, Operation, ResourceKind, Rights};

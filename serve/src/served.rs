@@ -59,8 +59,8 @@ impl Served {
         &self.bootstrap
     }
 
-    /// Injects a fault immediately and returns after it has fired. `action` contains the keys of a scenario's `[[faults]]` table
-    /// except `at`, one per line. For example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`.
+    /// Injects a fault immediately and returns after it has fired. `action` is written like a `[[faults]]` table in a scenario
+    /// file, with one key per line and no `at` key. For example, the lines could be `cut = ["b1", "b2"]` and `heal-after = "2s"`.
     ///
     /// Returns an error if the fault is invalid or its target does not exist.
     pub fn inject(&self, action: &str) -> Result<(), String> {

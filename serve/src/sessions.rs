@@ -1,8 +1,8 @@
 //! Incremental fetch sessions (KIP-227). A consumer lists each partition once, and later responses include only the partitions that
 //! have changed.
 //!
-//! Simulated brokers have no fetch sessions, so every request to them must list all partitions. A session therefore adds the
-//! partitions that the client omitted, and removes unchanged partitions from the response.
+//! Simulated brokers have no fetch sessions, so every Fetch request to a simulated broker must list all partitions. This module
+//! therefore adds the omitted partitions to each request, and removes unchanged partitions from the response.
 //!
 //! Invariant: the partitions that most recently returned records are fetched last, so no partition starves when responses reach
 //! their size limit.

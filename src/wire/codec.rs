@@ -85,12 +85,12 @@ impl Reader {
             u32::try_from(read_plain(self)?).ok()
         };
         let length = length.map(|length| usize::try_from(length).map_err(|_| WireError::TooLong)).transpose()?;
-        // Every element takes at least one byte, so this check is valid for arrays too.
+        // Every array element takes at least one byte, so an array's length also cannot exceed the number of remaining bytes.
         if length.is_some_and(|length| length > self.rest.len()) { Err(WireError::TooLong) } else { Ok(length) }
     }
 
-    /// Reads the tagged fields at the end of a struct and returns the unrecognized fields. `read_known` must read a field and
-    /// return `true`, or return `false` if it does not recognize the tag.
+    /// Reads the tagged fields at the end of a struct and returns the unrecognized fields. The callback `read_known` must either
+    /// read the field and return `true`, or return `false` if it does not recognize the tag.
     ///
     /// Returns an error if a field is malformed.
     pub fn tagged(&mut self, mut read_known: impl FnMut(u32, &mut Self) -> Result<bool, WireError>) -> Result<Tags, WireError> {

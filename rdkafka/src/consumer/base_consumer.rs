@@ -33,7 +33,8 @@ pub struct BaseConsumer<C: ConsumerContext = DefaultConsumerContext> {
 
 #[derive(Debug, Default)]
 struct ConsumerState {
-    /// A poll that is still pending or whose result has not been taken. If the caller times out, the next poll returns the record.
+    /// A poll that is still pending or whose result has not been collected yet. If the caller's timeout expires first, the next
+    /// poll returns the record.
     poll: Option<Reply>,
     /// A reply that has been received but not yet returned to the caller.
     kept: Option<ClientReply>,

@@ -155,7 +155,7 @@ where
     /// Stores `offset + 1` for the next commit.
     fn store_offset(&self, topic: &str, partition: i32, offset: i64) -> KafkaResult<()>;
 
-    /// Stores the offset that follows the given record for the next commit.
+    /// Stores the given record's offset plus one, to be included in the next commit.
     fn store_offset_from_message(&self, message: &BorrowedMessage<'_>) -> KafkaResult<()>;
 
     /// Stores the given offsets for the next commit.

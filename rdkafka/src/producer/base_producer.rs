@@ -114,7 +114,7 @@ impl SentMessage {
         kafka.call(ClientCall::Send { topic: self.topic.clone(), record: self.record.clone() })
     }
 
-    /// Converts the reply to a send into a delivery result.
+    /// Converts the simulated producer's reply for this record into a delivery result.
     pub(super) fn report(self, reply: ClientReply) -> Result<OwnedMessage, (KafkaError, OwnedMessage)> {
         let ClientReply::Sent(SentReply { partition, result, timestamp }) = reply else {
             unreachable!("unexpected reply to a send: {reply:?}")
@@ -194,7 +194,8 @@ impl<C: ProducerContext> BaseProducer<C> {
         Ok(())
     }
 
-    /// Invokes the callbacks of completed sends. If no send has completed, waits up to `timeout` for the oldest one.
+    /// Invokes the callbacks of completed sends. If no send has completed, waits up to `timeout` for the oldest pending send to
+    /// complete.
     pub fn poll<T: Into<Timeout>>(&self, timeout: T) {
         if self.call_back() {
             return;

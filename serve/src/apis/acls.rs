@@ -31,7 +31,7 @@ fn reason(error: Option<ErrorCode>) -> Option<String> {
     }
 }
 
-/// Converts a wire filter, or returns `None` if the filter contains a code that Kafka does not define.
+/// Converts an ACL filter from its wire format. Returns `None` if the filter contains an enum value that Kafka does not define.
 fn filter_of(filter: DeleteAclsFilter) -> Option<AclFilter> {
     fn or_any<T>(number: i8, known: impl FnOnce(u8) -> Option<T>) -> Option<Option<T>> {
         if number == ANY { Some(None) } else { known(number.cast_unsigned()).map(Some) }
@@ -83,7 +83,7 @@ pub(super) fn describe(request: DescribeAclsRequest, call: &ClientCall<'_>) -> C
         permission_type: request.permission_type,
         ..Default::default()
     });
-    // A filter with an unknown code matches no ACL.
+    // A filter with an unknown enum value matches no ACL.
     let is_known = filter.is_some();
     CallPlan::ask(DescribeQuery { filter: Box::new(filter.unwrap_or_default()) }, move |reply: DescribeReply, _| {
         let error = reply.result.as_ref().err().copied();

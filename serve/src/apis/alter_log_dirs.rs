@@ -18,7 +18,7 @@ use crate::cluster::{BrokerCluster, code};
 
 pub(super) fn alter(request: AlterReplicaLogDirsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // Send an empty Metadata request so that the client only gets a response if the broker is responsive.
+    // Send the simulated broker an empty Metadata request, so that the client gets a response only if that broker is responsive.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
         let moves = request.dirs.iter().flat_map(|dir| {

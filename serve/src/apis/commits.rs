@@ -32,7 +32,7 @@ const SEVERAL_GROUPS: i16 = 8;
 /// The first version of OffsetFetch whose response has a top-level error code.
 const WITH_GROUP_ERROR: i16 = 2;
 
-/// Converts a topic name and a partition index into the model's partition type.
+/// Converts a topic name and a partition index into the simulator's partition type.
 pub(super) fn named(topic: &str, index: i32) -> NamedPartition {
     NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(u32::try_from(index).unwrap_or(u32::MAX)) }
 }

@@ -187,7 +187,8 @@ fn carry_out(
             GROUP => cluster.need(Operation::AlterConfigs, ResourceKind::Group, &item.name),
             _ => cluster.need_on_cluster(Operation::AlterConfigs),
         };
-        // The controller authorizes the requests that reach it, so only the remaining requests are authorized here.
+        // The controller authorizes the requests that it receives, so check permissions here only for requests that are not
+        // forwarded.
         if let Some(error) = may.err().filter(|_| validate_only || item.changes.is_empty()) {
             item.refusal = Some((error, reasons::NO_RIGHT.to_owned()));
         } else if names.iter().filter(|(kind, name)| (*kind, name) == (item.kind, &item.name)).count() > 1 {
@@ -195,7 +196,7 @@ fn carry_out(
         } else if item.refusal.is_none() && item.kind == GROUP {
             item.refusal = group_refusal(&item.changes);
         } else if item.changes.is_empty() && item.kind == TOPIC && cluster.image.topic_by_name(&item.name).is_none() {
-            // The controller never sees an empty list of changes, so the unknown topic must be reported here.
+            // An empty list of changes is never forwarded to the controller, so this handler must report the unknown topic itself.
             item.refusal = Some((ErrorCode::UnknownTopicOrPartition, format!("The topic '{}' does not exist.", item.name)));
         }
     }

@@ -1,7 +1,8 @@
-//! DescribeConfigs, which returns every key that Kafka defines, with its value from each configuration source that sets it.
+//! DescribeConfigs, which returns every configuration key that Kafka defines. For each key, the response lists the value from every
+//! source that sets the key.
 //!
-//! The model only knows the keys that affect the simulation, and reports one source per key. Every other key has either a stored
-//! value or Kafka's default.
+//! The simulated broker knows only the configuration keys that affect the simulation, and reports one source per key. Every other
+//! configuration key has either a stored value or Kafka's default.
 //!
 //! Source: KIP-226; Kafka's `ConfigHelper`, `DynamicBrokerConfig.brokerConfigSynonyms`.
 
@@ -44,7 +45,8 @@ pub(super) fn describe(request: DescribeConfigsRequest, call: &ClientCall<'_>) -
         let mut replies = replies.into_iter();
         let results = request.resources.iter().map(|item| {
             let configs = known(item).and_then(|resource| {
-                // Take the effective values from `Layers`, which covers more keys than the model's response.
+                // Take the effective values from `Layers`, which covers more configuration keys than the simulated broker's
+                // response.
                 replies.next().map_or(Err(ErrorCode::UnknownServerError), |reply| reply.result)?;
                 Ok(Layers(cluster).describe(&resource))
             });
@@ -118,8 +120,8 @@ impl Layers<'_> {
         entry(key, synonyms, self.0.file.1.get(key.name))
     }
 
-    /// Returns a broker key's value from every source that sets it, starting with the effective value. `names` holds the key
-    /// followed by the synonyms that it overrides.
+    /// Returns the value of a broker setting from every configuration source that sets it, starting with the effective value.
+    /// `names` holds the setting's name, followed by its lower-priority synonyms.
     fn of_server(&self, names: &[&'static str]) -> Vec<DescribeConfigsSynonym> {
         let all_of = |source: ConfigSource, value_of: &dyn Fn(&str) -> Option<String>| -> Vec<DescribeConfigsSynonym> {
             names.iter().filter_map(|name| Some(synonym(name, value_of(name)?, source))).collect()
@@ -128,20 +130,21 @@ impl Layers<'_> {
         all.extend(all_of(ConfigSource::DynamicDefault, &|name| self.dynamic(&ConfigResource::Cluster, name)));
         all.extend(all_of(ConfigSource::Static, &|name| self.of_file(name)));
         all.extend(all_of(ConfigSource::Default, &|name| self.default_of(name)));
-        // As in Kafka, an overridden synonym is only listed after a value of the key itself.
+        // As in Kafka, the list starts with a value of the requested key, so drop any synonyms that come before that value.
         let first = all.iter().position(|synonym| Some(synonym.name.as_str()) == names.first().copied()).unwrap_or(all.len());
         all.split_off(first)
     }
 
     fn dynamic(&self, resource: &ConfigResource, name: &str) -> Option<String> {
         let set = self.0.image.config_of(resource).find(|(key, _)| *key == name).map(|(_, value)| value.to_owned());
-        // With eligible leader replicas, a cluster-wide value always exists. The controller initializes it from its configuration
-        // file (KIP-966).
+        // When eligible leader replicas (KIP-966) are enabled, `min.insync.replicas` always has a cluster-wide value. The
+        // controller initializes that value from its configuration file.
         let is_given = name == MIN_ISR && *resource == ConfigResource::Cluster && self.0.variants.elr.is_on();
         set.or_else(|| is_given.then(|| self.0.file.1.min_insync_replicas.to_string()))
     }
 
-    /// Returns the value in the broker's configuration file and the model's key for it, or `None` if the key is not modeled.
+    /// Returns a setting's value from the broker's configuration file, along with the simulator's definition of the setting.
+    /// Returns `None` if the simulator does not model the setting.
     fn in_file(&self, name: &str) -> Option<(String, &'static Key)> {
         let (own, topics) = self.0.file;
         let value = match SYNONYMS.iter().find(|synonym| synonym.server == name && synonym.factor == 1) {
@@ -151,7 +154,8 @@ impl Layers<'_> {
         if let (value, Lookup::Modelled(key)) = value { Some((value, key)) } else { None }
     }
 
-    /// Returns the value that the broker's configuration file sets. A value that equals either profile's default counts as unset.
+    /// Returns the value that the broker's configuration file sets. A value counts as unset if it equals Kafka's default or the
+    /// default of the `fast` configuration profile.
     fn of_file(&self, name: &str) -> Option<String> {
         // Every broker's configuration file sets these keys.
         let (host, port) = self.0.address(self.0.me);
@@ -168,25 +172,25 @@ impl Layers<'_> {
 
     fn default_of(&self, name: &str) -> Option<String> {
         let kafkas = definitions::find(Owner::Broker, name)?.default?;
-        // The `fast` profile has its own defaults.
+        // The `fast` configuration profile overrides some of Kafka's defaults.
         let own = self.in_file(name).filter(|(value, key)| value == key.fast && value != key.kafka);
         Some(own.map_or_else(|| kafkas.to_owned(), |(value, _)| value))
     }
 }
 
-/// Returns the broker key that provides the default for a topic key. Source: `ServerTopicConfigSynonyms`.
+/// Returns the name of the broker setting that provides the default for a topic setting. Source: `ServerTopicConfigSynonyms`.
 fn server_name(topic_key: &str) -> Option<&'static str> {
     if topic_key == "segment.jitter.ms" {
         return Some("log.roll.jitter.ms");
     }
-    // If a default has several names, use the name with the finest unit, which is listed last.
+    // If the broker setting has synonyms with different time units, use the synonym with the smallest unit, which is listed last.
     let modelled = SYNONYMS.iter().rev().find(|synonym| synonym.topic == topic_key).map(|synonym| synonym.server);
     let of_server = |name: &str| definitions::find(Owner::Broker, name).map(|same| same.name);
     modelled.or_else(|| of_server(topic_key)).or_else(|| of_server(&format!("log.{topic_key}")))
 }
 
-/// Returns a broker key followed by the coarser synonyms that apply when the key is unset. Source:
-/// `DynamicBrokerConfig.brokerConfigSynonyms`.
+/// Returns the name of a broker setting, followed by its synonyms with larger time units, which apply when the setting is unset.
+/// Source: `DynamicBrokerConfig.brokerConfigSynonyms`.
 fn broker_names(name: &'static str) -> Vec<&'static str> {
     match name {
         "log.roll.ms" => vec![name, "log.roll.hours"],

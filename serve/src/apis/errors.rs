@@ -1,4 +1,4 @@
-//! Replaces error codes that older clients do not know with the codes that Kafka sends them instead.
+//! Translates newer error codes into the fallback codes that Kafka sends to older clients.
 //!
 //! A client treats an unrecognized code as an unknown server error, and most clients then fail when they should retry.
 //!
@@ -26,7 +26,7 @@ const TABLE: &[(i16, i16, ErrorCode, ErrorCode)] = &[
     (28, 4, ErrorCode::TransactionAbortable, ErrorCode::InvalidTxnState),
 ];
 
-/// Wraps a plan so that its response only contains error codes that the request's version supports.
+/// Wraps a [`CallPlan`] so that the response contains only error codes that the request's version supports.
 pub(super) fn for_version(plan: CallPlan, key: i16, at: Version) -> CallPlan {
     let is_needed = TABLE.iter().any(|(api, since, ..)| *api == key && at.number < *since);
     match plan {
@@ -48,7 +48,7 @@ fn known(error: ErrorCode, key: i16, at: Version) -> ErrorCode {
     TABLE.iter().find(is_it).map_or(error, |(.., instead)| *instead)
 }
 
-/// Calls `change` on each error code in a response whose API appears in the table.
+/// Calls `change` on each error code in a response whose API appears in `TABLE`.
 fn each_error(response: &mut Response, change: &dyn Fn(&mut ErrorCode)) {
     match response {
         Response::Produce(produced) => {

@@ -146,8 +146,8 @@ fn partition_data(index: i32, fetched: FetchedPartition, last_stable: Offset, is
         partition_index: index,
         error_code: number_of(fetched.error),
         high_watermark: if has_error { -1 } else { fetched.high_watermark.on_wire() },
-        // `read_committed` clients treat the last stable offset as the end of the partition. Another batch may have advanced it
-        // since the read.
+        // `read_committed` clients treat the last stable offset as the end of the partition. The last stable offset may have
+        // advanced since the records were read.
         last_stable_offset: if has_error { -1 } else { last_stable.min(fetched.high_watermark).on_wire() },
         log_start_offset: if has_error { -1 } else { fetched.log_start_offset.on_wire() },
         diverging_epoch: diverging.unwrap_or_default(),

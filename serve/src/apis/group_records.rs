@@ -1,7 +1,7 @@
 //! Encodes the records of `__consumer_offsets` in Kafka's format, for tools that read the topic.
 //!
-//! The simulated coordinator writes its own compact format, which this module translates. Records that cannot be decoded are left
-//! unchanged.
+//! The simulated coordinator writes records in a custom compact format, which this module translates into Kafka's format. Records
+//! that cannot be decoded are left unchanged.
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`.
 

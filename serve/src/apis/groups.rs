@@ -79,7 +79,7 @@ fn answer_coordinators(mut coordinators: Vec<Coordinator>, at: Version) -> CallP
 
 /// The protocol type that consumers use.
 pub(super) const CONSUMER: &str = "consumer";
-/// Separates a protocol type from a protocol name. Neither can contain this character.
+/// Separates a protocol type from a protocol name. Neither string can contain this character.
 const TYPE_END: char = '\0';
 
 /// Prefixes a protocol name with its type, unless the type is `consumer`.

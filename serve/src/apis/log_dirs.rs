@@ -1,5 +1,5 @@
-//! DescribeLogDirs, which reports the size of each replica on a broker. The model has no such request, so the sizes are read
-//! directly from the logs.
+//! DescribeLogDirs, which reports the size of each replica on a broker. The simulated broker does not implement DescribeLogDirs, so
+//! the sizes are read directly from the logs.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::cluster::OnWire as _;
 
 pub(super) fn describe(request: DescribeLogDirsRequest, call: &ClientCall<'_>) -> CallPlan {
     let at = call.at;
-    // Send an empty Metadata request so that the client only gets a response if the broker is responsive.
+    // Send the simulated broker an empty Metadata request, so that the client gets a response only if that broker is responsive.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| {
         if let Err(error) = cluster.need_on_cluster(Operation::Describe) {

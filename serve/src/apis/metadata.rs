@@ -19,7 +19,8 @@ use tribunal_wire::{Uuid, Version};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, OnWire as _, code, number_of, topic_of, uuid_of};
 
-/// The first version that can request topics by ID. Earlier versions have the field but reject requests that use it.
+/// The first version that can request topics by ID. Some earlier versions have the topic ID field, but Kafka rejects requests that
+/// set it.
 const TOPIC_IDS: i16 = 12;
 
 pub(super) fn metadata(request: MetadataRequest, call: &ClientCall<'_>) -> CallPlan {

@@ -1,7 +1,8 @@
 //! Kafka's error messages for requests that the controller rejects.
 //!
-//! The model returns only error codes. Where Kafka adds a message, these functions reconstruct it from the request and the cluster
-//! metadata. They return `None` if Kafka sends no message, in which case clients print the default text for the error code.
+//! The simulated controller returns only error codes. Where Kafka adds a message, these functions reconstruct it from the request
+//! and the cluster metadata. The functions return `None` if Kafka sends no message, in which case clients print the default text
+//! for the error code.
 //!
 //! Source: Kafka's `ReplicationControlManager`, `StripedReplicaPlacer`, `ConfigurationControlManager`, `FeatureControlManager`,
 //! `Topic`.
@@ -30,7 +31,7 @@ pub(super) fn of_new_topic(error: ErrorCode, topic: &NewTopic, cluster: &BrokerC
     }
 }
 
-/// Returns the message for exceeding the partition limit, either per request or for the whole cluster.
+/// Returns the error message for a request that exceeds the per-request or cluster-wide partition limit.
 fn of_size(cluster: &BrokerCluster<'_>) -> String {
     let present = cluster.image.partition_count();
     if present + 10_000 > CLUSTER_PARTITIONS_MAX {

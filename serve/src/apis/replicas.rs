@@ -28,7 +28,7 @@ use super::{by_topic, reasons};
 use crate::call::{CallPlan, ClientCall};
 use crate::cluster::{BrokerCluster, FORWARDING_TIMEOUT, OnWire as _, broker_of, number_of};
 
-/// Parses a partition name such as `orders-0`, which is how the model identifies the items in a result.
+/// Parses a partition name such as `orders-0`. The simulated controller uses these names to identify partitions in its results.
 fn partition_of(item: &str) -> Option<NamedPartition> {
     let (topic, partition) = item.rsplit_once('-')?;
     Some(NamedPartition { topic: topic.to_owned(), partition: PartitionIndex(partition.parse().ok()?) })

@@ -32,7 +32,8 @@ pub(super) fn create_topics(request: CreateTopicsRequest, call: &ClientCall<'_>)
         .iter()
         .map(|topic| {
             let misfit = misfit(topic);
-            // The controller authorizes the requests that reach it, so only the remaining requests are authorized here.
+            // The controller authorizes the requests that it receives, so check permissions here only for requests that are not
+            // forwarded.
             let stays_here = request.validate_only || misfit.is_some();
             let may = call
                 .cluster
@@ -50,7 +51,7 @@ pub(super) fn create_topics(request: CreateTopicsRequest, call: &ClientCall<'_>)
     CallPlan::ask(query, move |reply: CreateReply, cluster| answer_created(&topics, refused, reply.topics, cluster, at))
 }
 
-/// Returns the error for a malformed topic that the model's request type cannot represent. Source:
+/// Returns the error for a malformed topic that the simulator's request type cannot represent. Source:
 /// `ReplicationControlManager.createTopic`.
 fn misfit(topic: &CreatableTopic) -> Option<(ErrorCode, String)> {
     if topic.assignments.is_empty() {
@@ -92,7 +93,8 @@ fn answer_created(
         let error = created.result.err();
         let (new, refused) = if error.is_none() { (Some(topic), None) } else { (None, Some(topic)) };
         let reason = || error.zip(refused).and_then(|(error, topic)| reasons::of_new_topic(error, topic, cluster));
-        // This broker's metadata may not include the new topic yet. In that case, take the topic's size from the request.
+        // This broker's metadata may not include the new topic yet. In that case, take the partition count and replication factor
+        // from the request.
         let width = |topic: &NewTopic| match topic.assignment.first() {
             Some(replicas) => (topic.assignment.len(), replicas.len()),
             None => (usize::try_from(topic.partitions).unwrap_or(0), usize::from(topic.replication_factor)),
@@ -116,7 +118,8 @@ fn answer_created(
     CallPlan::answer(&CreateTopicsResponse { topics: topics.collect(), ..Default::default() }, at)
 }
 
-/// Converts a requested topic. A partition count or replication factor of -1 selects the broker's default (KIP-464).
+/// Converts a topic in a CreateTopics request to the simulator's type. A partition count or replication factor of -1 selects the
+/// broker's default (KIP-464).
 fn new_topic(topic: &CreatableTopic, cluster: &BrokerCluster<'_>) -> NewTopic {
     let partitions =
         if topic.num_partitions == -1 { cluster.config.num_partitions } else { u32::try_from(topic.num_partitions).unwrap_or(0) };
@@ -126,7 +129,7 @@ fn new_topic(topic: &CreatableTopic, cluster: &BrokerCluster<'_>) -> NewTopic {
     };
     let mut assignment: Vec<_> = topic.assignments.iter().map(|item| (item.partition_index, brokers(&item.broker_ids))).collect();
     assignment.sort_by_key(|(index, _)| *index);
-    // A key with a null value keeps its default.
+    // A configuration key with a null value keeps its default.
     let config = topic.configs.iter().filter_map(|config| Some((config.name.clone(), config.value.clone()?)));
     NewTopic {
         name: topic.name.clone(),

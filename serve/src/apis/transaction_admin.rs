@@ -1,5 +1,5 @@
-//! The admin APIs for transactions: ListTransactions, DescribeTransactions, DescribeProducers, and WriteTxnMarkers, which operators
-//! use to end a hanging transaction.
+//! The admin APIs for transactions: ListTransactions, DescribeTransactions, DescribeProducers and WriteTxnMarkers. Operators use
+//! WriteTxnMarkers to end a hanging transaction.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,8 @@
 //! DescribeUserScramCredentials and AlterUserScramCredentials (KIP-554), and SASL requests that arrive outside an authentication
 //! exchange.
 //!
-//! The keys derived from a client's salted password stay in the vault. The controller only receives a number that identifies them.
+//! The keys derived from a client's salted password stay in the server's credential store (`Vault`). The simulated controller
+//! receives only a numeric ID for those keys.
 //!
 //! Source: Kafka's `ScramControlManager`, `ScramImage`.
 
@@ -119,7 +120,7 @@ pub(super) fn alter(request: AlterUserScramCredentialsRequest, call: &ClientCall
         let twice = (code::DUPLICATE_RESOURCE, "A user credential cannot be altered twice in the same request");
         users.entry(user).and_modify(|known| *known = Err(twice)).or_insert(change);
     }
-    // The controller will reject an unauthorized request, so do not let such a client fill up the vault.
+    // The controller will reject an unauthorized request, so do not let such a client fill up the credential store.
     let is_allowed = call.cluster.need_on_cluster(Operation::Alter).is_ok();
     let changes = users.iter().filter_map(|(user, change)| {
         let (mechanism, keys) = change.clone().ok()?;

@@ -45,8 +45,8 @@ pub(super) fn api_versions(request: ApiVersionsRequest, call: &ClientCall<'_>) -
         let error_code = ErrorCode::InvalidRequest.number();
         return CallPlan::answer(&ApiVersionsResponse { error_code, ..Default::default() }, at);
     }
-    // The model has no ApiVersions request. Send an empty Metadata request instead, so that a partitioned or paused broker does not
-    // respond.
+    // The simulated broker does not implement ApiVersions. Send an empty Metadata request instead, so that a partitioned or paused
+    // broker does not respond.
     let nothing = MetadataRequest { topics: Vec::new(), all: false, may_create: false };
     CallPlan::ask(nothing, move |_: MetadataResponse, cluster| answer(cluster, at))
 }
@@ -66,7 +66,8 @@ fn answer(cluster: &BrokerCluster<'_>, at: Version) -> CallPlan {
         max_version: *max,
         ..Default::default()
     });
-    // Clients older than version 4 reject a feature whose minimum version is 0, so omit such features (KAFKA-17011).
+    // Clients that send ApiVersions requests below version 4 reject a feature whose minimum version is 0, so omit such features
+    // (KAFKA-17011).
     let supported = supported.filter(|feature| at.number >= 4 || feature.min_version > 0);
     // A feature at level 0 is disabled and is not listed.
     let finalized = FEATURES.iter().map(|(name, ..)| (*name, level(name))).filter(|(_, level)| *level > 0);

@@ -35,15 +35,16 @@ impl ClientConnection {
 }
 
 impl Host {
-    /// Performs one authentication step. Each response waits for a round trip to the broker, so a paused or partitioned broker
-    /// authenticates no clients.
+    /// Performs one authentication step. Each response waits for a round trip to the broker, so clients cannot authenticate with a
+    /// paused or partitioned broker.
     pub(super) fn follow_login(&mut self, token: usize, step: SaslStep, address: Address, world: &mut World) -> Result<(), End> {
         let Some(connection) = self.connections.get_mut(&token) else { return Ok(()) };
         let plan = match step {
             SaslStep::Serve => unreachable!("a regular request is not an authentication step"),
             SaslStep::Answer(body) => CallPlan::Answer(body),
             SaslStep::Judged { user, login, success, failure } => {
-                // No real username is this long, and the name would be stored in the trace.
+                // Truncate the name after a failed authentication, because no real username is this long and the name is stored in
+                // the trace.
                 let user = if success.is_some() { user } else { user.chars().take(NAME_MAX).collect() };
                 connection.log_in(&user, Some(login), world);
                 connection.login_failure = failure;
@@ -57,8 +58,8 @@ impl Host {
         self.follow(token, CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| plan), address, world)
     }
 
-    /// Sends the authentication error once the broker has rejected the connection and the failure delay has elapsed. A client that
-    /// receives the error stops, whereas a client that only loses its connection retries (KIP-152).
+    /// Sends the authentication error once the broker has rejected the connection and the failure delay has elapsed. A client stops
+    /// retrying if it receives the authentication error, but keeps retrying if the connection is merely closed (KIP-152).
     pub(super) fn tell_failed_login(&mut self, token: usize) {
         let Some(connection) = self.connections.get_mut(&token) else { return };
         if let Some((address, body)) =

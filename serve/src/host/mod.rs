@@ -1,13 +1,13 @@
-//! The host of a served cluster. The host owns the sockets and the wall clock, and passes requests and responses between external
-//! clients and the simulator.
+//! The network server for a simulated cluster. The server, [`Host`], owns the sockets and the wall clock, and passes requests and
+//! responses between external clients and the simulator.
 //!
-//! A single thread does all the work. While the simulator is busy, the host polls the sockets between simulation steps. Otherwise,
-//! the thread sleeps until a socket is ready or the next simulated event is due.
+//! A single thread does all the work. While the simulator is busy, the server polls the sockets between simulation steps.
+//! Otherwise, the thread sleeps until a socket is ready or the next simulated event is due.
 //!
 //! A broker's port mirrors the state of its process. A crash closes the port and resets its connections, and after a power failure
 //! the port stops responding.
 //!
-//! Invariant: client input affects the run only as a model request that travels over a simulated network link.
+//! Invariant: client input affects the simulation only through requests that travel over a simulated network link.
 
 #![allow(clippy::disallowed_types, clippy::disallowed_methods, reason = "the host is the only component that reads the real clock")]
 
@@ -52,7 +52,7 @@ const WAIT_MAX: Duration = Duration::from_millis(100);
 /// The maximum number of applications that get their own simulated process. The limit stops a client that uses a new ID for every
 /// connection from flooding the simulator.
 const APPLICATIONS_MAX: usize = 5_000;
-/// The name of the process that all applications beyond the limit share.
+/// The name of the simulated process that is shared by all applications in excess of `APPLICATIONS_MAX`.
 const OTHERS: &str = "others";
 /// The maximum total size of incomplete requests across all connections, in bytes.
 const BUFFERED_MAX: usize = 200 << 20;
@@ -67,7 +67,7 @@ const IDLE_CHECK: Duration = Duration::from_millis(500);
 const REFUSALS_MAX: usize = 1_000;
 
 const WAKER: Token = Token(0);
-/// The first token for connections. Listeners use their broker IDs as tokens.
+/// The first `mio` token for client connections. Listeners use their broker IDs as tokens.
 const CONNECTIONS: usize = 1_000;
 
 /// Connects external clients to a simulated cluster over real sockets.
@@ -77,7 +77,7 @@ pub struct Host {
     caller: Caller,
     /// A wall-clock instant and the simulated time that corresponds to it.
     began: (std::time::Instant, Instant),
-    /// The latest simulated time that the current exchange may reach.
+    /// The simulated time beyond which the current round of socket I/O must not advance the clock.
     limit: Instant,
     endpoints: Endpoints,
     ports: Vec<Port>,
@@ -152,8 +152,9 @@ impl Host {
         self.security = security;
     }
 
-    /// Makes this host serve the cluster `name` in a pair of clusters. Both simulations stay in sync if they get the same `clock`,
-    /// which pairs a wall-clock instant with a simulated time that neither has passed yet.
+    /// Configures this server as the cluster `name` in a pair of linked clusters. The two simulations stay in sync if they are
+    /// given the same `clock`. The `clock` argument pairs a wall-clock instant with a simulated time that neither simulation has
+    /// passed yet.
     pub fn join(&mut self, name: &str, other: OtherCluster, clock: (std::time::Instant, Instant)) {
         self.settings.cluster_id = cluster_id(name);
         (self.other, self.began) = (Some(other), clock);
@@ -165,7 +166,7 @@ impl Host {
         &self.endpoints
     }
 
-    /// Returns a handle that other threads can use to wake this host.
+    /// Returns a handle that other threads can use to wake the server thread.
     #[must_use]
     pub fn caller(&self) -> Caller {
         self.caller.clone()
@@ -193,7 +194,7 @@ impl Host {
         self.began.1.plus(Duration(passed))
     }
 
-    /// Advances simulated time to the current time, unless an earlier event is still pending.
+    /// Advances simulated time to match the wall clock, unless an earlier event is still pending.
     fn pass_time(&self, world: &mut World) {
         let now = self.now().min(self.limit);
         if world.next_time().is_none_or(|next| next > now) {
@@ -378,8 +379,8 @@ impl Host {
             world.begin_call(number, u8::try_from(key).unwrap_or(u8::MAX));
         }
         let plan = match plan {
-            // Responses that the host could send directly must also cross the inter-cluster link, or they would bypass a network
-            // partition.
+            // For a client in the other cluster, even a locally generated response must cross the inter-cluster link. Otherwise the
+            // response would bypass a network partition.
             CallPlan::Answer(body) if is_far && key != versions::KEY => {
                 CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| CallPlan::Answer(body))
             }
@@ -395,7 +396,7 @@ impl Host {
             CallPlan::Answer(body) => {
                 let is_in_parts = std::mem::take(&mut connection.is_in_parts);
                 if is_in_parts && connection.number.is_some_and(|number| world.end_call(number)) {
-                    // A response fault may apply, so the final response must pass through the simulated broker.
+                    // A fault may be injected into the final response, so that response must pass through the simulated broker.
                     let last = CallPlan::ask(MetadataRequest::default(), |_: MetadataResponse, _| CallPlan::Answer(body));
                     return self.follow(token, last, address, world);
                 }
@@ -524,7 +525,7 @@ impl Host {
         }
     }
 
-    /// Resumes the parked requests whose applications now have a process.
+    /// Resumes the requests that were waiting for their application's simulated process to be created.
     fn resume_parked(&mut self, world: &mut World) {
         for token in std::mem::take(&mut self.parked) {
             let Some(frame) = self.connections.get_mut(&token).and_then(|connection| connection.parked.take()) else { continue };
@@ -558,8 +559,8 @@ impl Gate for Host {
         let is_busy = world.has_arrivals() || !self.parked.is_empty();
         let wait = if is_busy { Duration::ZERO } else { Duration(next.since(self.now()).0.saturating_sub(AHEAD.0)).min(WAIT_MAX) };
         self.look_after_sockets(Wait::from_micros(wait.0), world);
-        // Commands take effect at the current simulated time, which does not advance while the simulation is idle (for example,
-        // when all servers are down).
+        // Control commands take effect at the current simulated time, so bring that time up to date first. Simulated time does not
+        // advance while the simulation is idle, for example when all servers are down.
         if self.caller.is_calling() {
             self.pass_time(world);
         }

@@ -1,11 +1,11 @@
 //! Passwords and certificates for external clients. The simulated cluster makes the authorization decisions, and this module
-//! supplies the real cryptography that the model omits.
+//! supplies the real cryptography that the simulator omits.
 //!
-//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `vault` maps the model's password IDs to
+//! * `sasl` authenticates a connection, `scram` implements the SCRAM computations, and `vault` maps the simulator's password IDs to
 //!   real passwords.
 //! * `tls` issues certificates and runs TLS on a socket, `files` writes the client files, and [`refusals`] tracks rejected clients.
 //!
-//! Invariant: passwords leave this module only through the client files, which only their owner can read.
+//! Invariant: passwords leave this module only through the clients' credential files, which are readable only by the file owner.
 
 mod files;
 pub mod refusals;
@@ -153,8 +153,8 @@ impl PortSecurity {
         self.folder.as_ref().map(|folder| folder.protected.clone()).unwrap_or_default()
     }
 
-    /// Rewrites the password and certificate files that faults have changed, and updates the clocks that brokers use to validate
-    /// certificates.
+    /// Rewrites a user's credential files if a fault has changed the password or certificate. Also updates the clocks that brokers
+    /// use to validate certificates.
     pub fn follow(&mut self, world: &World, brokers: &mut dyn Iterator<Item = BrokerId>) -> Result<(), String> {
         let Some(folder) = &self.folder else { return Ok(()) };
         if let Some(authority) = &mut self.authority {

@@ -1,4 +1,4 @@
-//! Tracks the clients that a served cluster rejected, and whether each ACL or password fault affected any client.
+//! Tracks the clients that the cluster rejected, and whether each ACL or password fault affected any client.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use tribunal::ids::Step;
 use tribunal::scenario::{FaultAction, Scenario, SecurityFault};
 use tribunal::security::Acl;
 
-/// The maximum number of distinct rejections to keep. A limit is needed because clients choose the names in these messages.
+/// The maximum number of distinct rejections to keep. A limit is needed because the rejection messages contain arbitrary
+/// client-supplied names.
 const KEPT_MAX: usize = 1_000;
 
 /// Describes a rejection in more detail than the client receives. Returns `None` for other events.
@@ -27,9 +28,10 @@ pub(crate) fn text_of(event: &Event) -> Option<String> {
 pub struct Refusals {
     counts: BTreeMap<String, u64>,
     struck: BTreeMap<FaultIndex, Step>,
-    /// The step at which each denial last occurred.
+    /// The simulation step at which each authorization failure last occurred.
     denials: BTreeMap<DenialFacts, Step>,
-    /// For each user, the steps at which the password was changed and whether the user has tried to authenticate since.
+    /// For each user, the simulation step of each password change, and whether the user has tried to authenticate since that
+    /// change.
     changes: BTreeMap<String, Vec<(Step, bool)>>,
 }
 
@@ -59,8 +61,8 @@ impl Refusals {
         self.counts.clone()
     }
 
-    /// Returns the faults that tested nothing, because no request needed the revoked permission or no client authenticated after
-    /// the password change.
+    /// Returns the faults that affected no client, because no request needed the revoked permission or no client authenticated
+    /// after the password change.
     #[must_use]
     pub fn untried(&self, scenario: Option<&Scenario>) -> Vec<FaultIndex> {
         let is_tried = |fault: &SecurityFault, struck: Step| match fault {

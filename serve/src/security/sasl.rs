@@ -88,8 +88,8 @@ pub(crate) enum SaslStep {
     Serve,
     /// Sends this response body to the client.
     Answer(Vec<u8>),
-    /// The exchange is complete, and the simulated broker makes the final decision. If `success` is `None`, authentication fails
-    /// even if the broker accepts it.
+    /// The SASL exchange is complete, and the simulated broker makes the final decision. If `success` is `None`, authentication
+    /// fails regardless of the broker's decision.
     Judged { user: String, login: Login, success: Option<Vec<u8>>, failure: Option<Vec<u8>> },
     /// Closes the connection after sending the optional response. The string explains the reason to the user.
     Close(Option<Vec<u8>>, String),
@@ -101,7 +101,7 @@ fn bytes_of(body: &impl Wire, at: Version) -> Vec<u8> {
     bytes
 }
 
-/// The result of an exchange: either the server's final message or an error message. An error of `None` selects the default
+/// The result of a SASL exchange: either the server's final message or an error message. An error of `None` selects the default
 /// "invalid credentials" message.
 type Outcome = (String, Login, Result<String, Option<String>>);
 

@@ -15,7 +15,8 @@ pub(super) fn random_text() -> String {
     format!("{:032x}", u128::from_be_bytes(bytes))
 }
 
-/// The keys that a server stores for a password. The keys can verify a client's proof but cannot forge one.
+/// The keys that a server stores for a password. The stored keys are sufficient to verify a client's proof but not to forge a
+/// proof.
 #[derive(Clone)]
 pub(crate) struct Keys {
     pub mechanism: ScramMechanism,
@@ -58,7 +59,7 @@ impl Keys {
         self.is_stored(&Self::of_password(self.mechanism, password, self.salt.clone(), self.iterations).stored)
     }
 
-    /// Compares `key` with the stored key by their HMACs, which `ring` verifies in constant time.
+    /// Checks whether `key` equals the stored key by comparing their HMACs, because `ring` verifies an HMAC in constant time.
     fn is_stored(&self, key: &[u8]) -> bool {
         let signer = hmac::Key::new(algorithms(self.mechanism).0, &self.server);
         hmac::verify(&signer, key, hmac::sign(&signer, &self.stored).as_ref()).is_ok()

@@ -1,4 +1,4 @@
-//! Maps the model's numeric password IDs ([`Secret`]) to real passwords and keys.
+//! Maps the simulator's numeric password IDs ([`Secret`]) to real passwords and keys.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -7,7 +7,7 @@ use tribunal::security::{Credential, ScramMechanism, Secret};
 
 use super::scram::{Keys, random_text};
 
-/// The credential store that all requests on a host share. The host is single-threaded, so no locking is needed.
+/// The credential store that is shared by all requests to one cluster. The server is single-threaded, so no locking is needed.
 #[derive(Default)]
 pub(crate) struct Vault {
     /// The passwords of the scenario's users. For a password that a client has set, only the derived keys are known.

@@ -1,8 +1,8 @@
-//! Sends, for every version of every API, a request that Kafka rejects. Older versions substitute other codes for errors that they
-//! cannot express, and clients use those codes to decide whether to retry.
+//! Checks the error codes for rejected requests in every version of every API. In older API versions, Kafka replaces newer errors
+//! with fallback codes, which clients use to decide whether to retry.
 //!
-//! `kafka-errors.tsv` contains Apache Kafka's responses to the same requests. If `KAFKA_BOOTSTRAP` is set, this test queries that
-//! cluster and rewrites the file instead of comparing against it.
+//! `kafka-errors.tsv` contains Apache Kafka's responses to the same requests. If `KAFKA_BOOTSTRAP` is set, this test queries the
+//! cluster at that address and regenerates `kafka-errors.tsv` instead of comparing against the file.
 
 use std::fmt::{Debug, Write as _};
 
@@ -101,7 +101,8 @@ impl Asked<'_> {
     }
 }
 
-/// Returns the distinct error codes in a response, or 0 if there are none. Every message type names these fields `…error_code`.
+/// Returns the distinct error codes in a response, or 0 if there are none. In every message type, the names of the error fields end
+/// in `error_code`.
 fn errors_in(answer: &impl Debug) -> Vec<i16> {
     let text = format!("{answer:?}");
     let numbers = text.split("error_code: ").skip(1).map(|rest| {

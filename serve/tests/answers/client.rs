@@ -1,4 +1,4 @@
-//! A test client that supports every version of the Kafka protocol, and an in-process served cluster.
+//! A test client that supports every version of the Kafka protocol, and an in-process cluster for the client to connect to.
 
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -173,7 +173,7 @@ impl From<Served> for Cluster {
     }
 }
 
-/// Retries until `ask` succeeds, because a new cluster needs time to elect leaders and create internal topics.
+/// Calls the closure `ask` until it succeeds, because a new cluster needs time to elect leaders and create internal topics.
 pub fn retry<T>(mut ask: impl FnMut() -> Option<T>) -> T {
     for _ in 0..2_000 {
         if let Some(answer) = ask() {

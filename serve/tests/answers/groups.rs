@@ -82,8 +82,8 @@ fn an_operator_removes_a_member_of_the_consumer_protocol() {
     assert_eq!(fenced.error_code, code::UNKNOWN_MEMBER_ID);
 }
 
-/// A consumer treats -1 as no committed offset and applies `auto.offset.reset`. If -1 became 0, the consumer would reprocess
-/// everything.
+/// A consumer interprets offset -1 as "no committed offset" and applies `auto.offset.reset`. If the broker returned 0 instead of
+/// -1, the consumer would reprocess every record.
 #[test]
 fn a_committed_offset_of_minus_one_stays_one() {
     let cluster = Cluster::start();

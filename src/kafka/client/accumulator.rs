@@ -1,4 +1,5 @@
-//! The producer's record accumulator, which keeps a queue of unsent batches for each partition within `buffer.memory`.
+//! The producer's record accumulator, which keeps a queue of unsent batches for each partition. The total size of the batches is
+//! limited by `buffer.memory`.
 //!
 //! A partition is ready to send when its first batch is full or closed, when a second batch is queued, when `linger.ms` has
 //! elapsed, or when the buffer memory is exhausted. A partition is never ready while it is muted or while its first batch is
@@ -188,8 +189,8 @@ impl Accumulator {
     }
     // ANCHOR_END: reenqueue
 
-    /// Sorts an idempotent producer's queued batches by sequence number, which is the order of `open`. Batches that have no
-    /// sequence number yet stay at the end of the queue.
+    /// Sorts an idempotent producer's queued batches by sequence number, following the order of the batch keys in `open`. Batches
+    /// that have no sequence number yet stay at the end of the queue.
     pub(super) fn order_queue(&mut self, queue: QueueId, open: &[BatchKey]) {
         let index_of = |key: &BatchKey| open.iter().position(|open| open == key).unwrap_or(usize::MAX);
         self.queue(queue).waiting.make_contiguous().sort_by_key(index_of);
@@ -215,7 +216,8 @@ impl Accumulator {
     }
 
     /// Returns the size limit for splitting a batch that was too large for the topic. The limit is normally `batch.size`, so a
-    /// batch below that size is resent unchanged. Since KAFKA-8350, a batch that has already been split is halved instead.
+    /// batch smaller than `batch.size` is resent unchanged. Since KAFKA-8350, a batch that has already been split is halved
+    /// instead.
     pub(super) fn split_limit(&self, batch: &ProducerBatch, rule: BatchSplit) -> u64 {
         if batch.is_split && rule == BatchSplit::Halves { batch.size() / 2 } else { self.batch_size }
     }
@@ -224,8 +226,8 @@ impl Accumulator {
     pub(super) fn finish(&mut self, key: BatchKey) -> Option<ProducerBatch> {
         let batch = self.batches.remove(&key)?;
         // A batch can expire while its request is still being written, and Kafka must not reuse the buffer in that case
-        // (KAFKA-19012). The simulator is not affected, because the bytes are shared and immutable and only the free memory counter
-        // changes.
+        // (KAFKA-19012). The simulator is not affected, because the bytes are shared and immutable and releasing a batch only
+        // updates the free memory counter.
         self.available += batch.reserved;
         let waiting = &mut self.queue(batch.queue).waiting;
         if let Some(at) = waiting.iter().position(|other| *other == key) {

@@ -1,12 +1,12 @@
 //! The admin client, which changes or describes a running cluster one command at a time.
 //!
-//! The admin client can send most commands to any broker, which forwards them to the controller (KIP-590). It sends DeleteRecords
-//! to the partition leaders, group operations to the group coordinator, and requests about a broker's configuration to that broker.
-//! A command is retried until it succeeds, fails with a non-retriable error, or exceeds `default.api.timeout.ms`.
+//! The admin client can send most commands to any broker, which forwards them to the controller (KIP-590). The client sends
+//! DeleteRecords to the partition leaders, group operations to the group coordinator, and requests about a broker's configuration
+//! to that broker. A command is retried until it succeeds, fails with a non-retriable error, or exceeds `default.api.timeout.ms`.
 //!
 //! Invariant: every command produces exactly one AdminAnswered event, and commands complete in submission order. If a CreateTopics
 //! response is lost, the retry can fail with TOPIC_ALREADY_EXISTS because the first attempt succeeded. As in Kafka, the application
-//! receives that error.
+//! then receives TOPIC_ALREADY_EXISTS.
 //!
 //! Source: Kafka's `KafkaAdminClient`.
 
@@ -127,7 +127,8 @@ pub struct Admin {
     /// The ID of the command at the head of the queue. Command IDs start at 0.
     current: u32,
     is_in_flight: bool,
-    /// The completed commands with their errors and responses, recorded only if the admin client belongs to a service.
+    /// The completed commands with their errors and responses, recorded only if the admin client belongs to a service (a user
+    /// program in the simulation).
     answers: Option<ServiceAnswers>,
 }
 
@@ -140,12 +141,13 @@ struct ServiceAnswers {
 impl Admin {
     #[must_use]
     pub fn new(setup: Arc<AdminSetup>) -> Self {
-        // In both configuration profiles, `retry.backoff.max.ms` defaults to ten times `retry.backoff.ms`.
+        // In both configuration profiles (Kafka's defaults and `fast`), `retry.backoff.max.ms` defaults to ten times
+        // `retry.backoff.ms`.
         let backoff = Backoff { initial: setup.retry_backoff, max: Duration(setup.retry_backoff.0.saturating_mul(10)) };
         let metadata = MetadataSetup {
             bootstrap: setup.bootstrap.clone(),
             topics: Vec::new(),
-            // Kafka differs: its admin client also refreshes metadata after `metadata.max.age.ms`. The simulated admin client
+            // Kafka differs: Kafka's admin client also refreshes metadata after `metadata.max.age.ms`. The simulated admin client
             // refreshes metadata only when a request needs it.
             max_age: Duration::MAX,
             backoff,
@@ -193,8 +195,8 @@ impl Admin {
     /// Sends the next request for the current command. Does nothing if a request is in flight, the command is backing off, or no
     /// broker is known yet.
     fn send_due(&mut self, cx: &mut Context<'_>) {
-        // Kafka differs: its admin client runs calls concurrently. The simulated admin client runs them sequentially, so that a
-        // scenario's commands take effect in the order in which they are written.
+        // Kafka differs: Kafka's admin client runs calls concurrently. The simulated admin client runs commands sequentially, so
+        // that a scenario's commands take effect in the order in which they are written.
         let may_send = !self.is_in_flight && self.timers.due(&ClientTimer::Retry).is_none() && self.metadata.is_known();
         if let Some(first) = self.commands.front_mut().filter(|_| may_send) {
             first.attempts += 1;
@@ -248,8 +250,9 @@ impl Admin {
 
     /// Handles a CreateTopics response and retries only the topics that failed with a retriable error.
     ///
-    /// Kafka differs: it does not retry INVALID_REPLICATION_FACTOR or INVALID_REPLICA_ASSIGNMENT. A scenario creates its topics
-    /// while the brokers are still registering, so the simulated admin client retries these errors until the command times out.
+    /// Kafka differs: Kafka's admin client does not retry INVALID_REPLICATION_FACTOR or INVALID_REPLICA_ASSIGNMENT. A scenario
+    /// creates its topics while the brokers are still registering, so the simulated admin client retries these errors until the
+    /// command times out.
     fn apply_created(&mut self, response: CreateTopicsResponse, cx: &mut Context<'_>) {
         let Some(PendingCommand { command: AdminCommand::Create(request), fatal_error, last_error, .. }) =
             self.commands.front_mut()
@@ -328,8 +331,8 @@ impl Admin {
     }
 
     /// Retries the command if the error means that the request reached the wrong node or a node that was not ready. Any other error
-    /// completes the command, as in `KafkaAdminClient`. This includes errors that a producer or consumer would attribute to stale
-    /// metadata, because the controller's metadata is never stale.
+    /// completes the command, as in `KafkaAdminClient`. Errors that a producer or consumer would attribute to stale metadata are
+    /// not retried either, because the controller's metadata is never stale.
     fn apply_answer(&mut self, error: Option<ErrorCode>, cx: &mut Context<'_>) {
         let is_retried = |code: &ErrorCode| {
             matches!(
@@ -429,8 +432,8 @@ impl Admin {
                 }
                 ClientTimer::Reconnect(broker) => self.connections.reconnect(broker),
                 ClientTimer::Blocked => {
-                    // Report the error from the last attempt, which is more informative than a timeout. Kafka returns that error as
-                    // the cause of its TimeoutException.
+                    // Report the error from the last attempt, which is more informative than a timeout. Kafka's admin client
+                    // reports the last error as the cause of a TimeoutException.
                     let last = self.commands.front().and_then(|first| first.last_error);
                     self.answer(last.or(Some(ErrorCode::RequestTimedOut)), cx);
                 }
@@ -441,7 +444,7 @@ impl Admin {
     }
 }
 
-/// Returns whether a rejected topic could be created once more brokers have registered.
+/// Returns whether a topic that was rejected with this error could be created once more brokers are registered.
 fn needs_more_brokers(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::InvalidReplicationFactor | ErrorCode::InvalidReplicaAssignment)
 }

@@ -1,11 +1,11 @@
-//! Formats the responses to admin queries about topics, configurations and the controller quorum like the output of Kafka's
+//! Formats the responses to admin queries about topics, configurations and the controller quorum. The format follows Kafka's
 //! command-line tools. The admin client emits each row as an event, so that the result appears in the run's output.
 
 use tribunal_model::event::keys::escaped;
 use tribunal_model::ids::{BrokerId, BrokerSet, ProcessId};
 use tribunal_model::protocol::{ConfigSource, DescribeQuorumResponse, MetadataResponse, MetadataTopic, Response};
 
-/// Returns the output rows for a query response. Returns no rows for an error or for the response to a change.
+/// Returns the output rows for a query response. Returns no rows for an error or for a request that modifies the cluster.
 pub(super) fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::Metadata(response) => topics(response),

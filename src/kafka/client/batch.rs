@@ -54,7 +54,7 @@ enum BatchContent {
 pub(super) struct ProducerBatch {
     pub(super) queue: QueueId,
     pub(super) partition: TopicPartition,
-    /// The sends of the batch's records, in append order.
+    /// The `send` calls that produced the batch's records, in append order.
     pub(super) sends: Vec<BatchedSend>,
     /// The number of bytes of `buffer.memory` that the batch occupies.
     pub(super) reserved: u64,
@@ -76,8 +76,8 @@ pub(super) struct ProducerBatch {
     pub(super) is_renumbered: bool,
     /// Whether any attempt may have appended the batch to the log.
     pub(super) may_be_appended: bool,
-    /// The event that causes the next attempt. The cause is initially the first record's SendInvoked event, and later the response
-    /// that triggered a retry.
+    /// The event that the trace records as the cause of the next delivery attempt. For the first attempt, the cause is the
+    /// SendInvoked event of the batch's first record. For a retry, the cause is the response that triggered the retry.
     pub(super) trail: Trail,
     content: BatchContent,
 }
@@ -202,8 +202,8 @@ impl ProducerBatch {
             (read.timestamp, NewRecord { key: read.key, value: read.value, headers, partition: None, timestamp })
         });
         let records: Vec<(Timestamp, NewRecord)> = records.collect();
-        // When a batch is split again, the limit never drops below the size of its largest record, so smaller records that together
-        // fit in that size share a batch.
+        // When a batch is split again, the size limit never drops below the size of the largest record. Smaller records can
+        // therefore still share a batch if their combined size is within that limit.
         let size_alone = |(at, record): &(Timestamp, NewRecord)| size_with(&BatchBuilder::new(*at), *at, record);
         let largest = if self.is_split { records.iter().map(size_alone).max().unwrap_or(0) } else { 0 };
         let limit = limit.max(largest);
@@ -215,7 +215,7 @@ impl ProducerBatch {
                 continue;
             }
             let mut part = Self::open((self.queue, self.partition), timestamp, 0);
-            // If the original batch may have been appended, then so may the records in each split batch.
+            // If the broker may have appended the original batch, mark each split batch as possibly appended too.
             (part.trail, part.may_be_appended, part.last_error) = (self.trail, self.may_be_appended, self.last_error);
             part.is_split = true;
             part.append(&partitioned);
@@ -241,8 +241,8 @@ fn size_with(builder: &BatchBuilder, timestamp: Timestamp, record: &NewRecord) -
 
 /// Returns whether an error proves that the attempt did not append the batch.
 ///
-/// With `acks=all`, an error that says the broker is not the leader proves nothing. A leader that loses the partition while an
-/// appended batch waits for the ISR returns the same error as a broker that was never the leader.
+/// With `acks=all`, a "not leader" error does not prove that the append failed. A broker can append a batch and then lose
+/// leadership while it waits for the ISR. That broker returns the same error as a broker that was never the leader.
 fn proves_not_appended(code: ErrorCode, acks: Acks) -> bool {
     let is_rejection = matches!(
         code,

@@ -1,9 +1,9 @@
 //! The application that drives a transactional producer. The application is single-threaded, so each call waits for the previous
 //! call to return.
 //!
-//! A scenario either lists the transactional calls explicitly or gives the application a [`TransactionPlan`]. With a plan, the
-//! application groups consecutive records into transactions, aborts a transaction after an error, and replaces the producer after a
-//! fatal error.
+//! A scenario either lists the transactional calls explicitly or gives the application a [`TransactionPlan`]. With a
+//! `TransactionPlan`, the application groups consecutive records into transactions, aborts a transaction after an error, and
+//! replaces the producer after a fatal error.
 
 use std::collections::VecDeque;
 
@@ -25,7 +25,8 @@ pub struct TransactionPlan {
 }
 
 impl Default for TransactionPlan {
-    /// Returns a plan that matches the default `commit.interval.ms` of Kafka Streams with exactly-once processing.
+    /// Returns a transaction plan whose commit interval matches the default `commit.interval.ms` of Kafka Streams with exactly-once
+    /// processing.
     fn default() -> Self {
         Self { every: Duration::from_millis(100), records: u32::MAX, abort_every: 0 }
     }
@@ -68,7 +69,7 @@ impl Producer {
         self.application.calls.push_back((ApplicationCall::Transaction(call, offsets), cx.trail()));
     }
 
-    /// Makes queued calls until a call blocks.
+    /// Executes the application's queued producer calls until one of them blocks.
     pub(super) fn make_calls(&mut self, cx: &mut Context<'_>) {
         let turn = cx.trail();
         // A send blocks until its partition is known, which delays all later calls.

@@ -9,7 +9,8 @@
 //!
 //! Source: Kafka's `NetworkClient`, `InFlightRequests` and `ClusterConnectionStates`; KIP-144 (reconnect backoff).
 //!
-//! Kafka differs: it uses `reconnect.backoff.ms` for the reconnect backoff, whereas the simulator uses `retry.backoff.ms`.
+//! Kafka differs: Kafka's clients use `reconnect.backoff.ms` for the reconnect backoff, whereas the simulator uses
+//! `retry.backoff.ms`.
 //!
 //! This module does not model idle connection expiry, API versions or throttling.
 
@@ -127,7 +128,8 @@ impl<W> Peer<W> {
     }
 }
 
-/// A client's connections to the brokers for one purpose. `W` is the context that the client needs to handle a response.
+/// A set of broker connections that a client uses for one purpose, such as coordinator requests. `W` is the context that the client
+/// needs to handle a response.
 #[derive(Clone, Debug)]
 pub(super) struct Connections<W> {
     peers: Vec<Peer<W>>,
@@ -147,13 +149,13 @@ impl<W> Connections<W> {
         Self { purpose: Purpose::Coordinator, ..Self::new(request_timeout, backoff) }
     }
 
-    /// Marks these connections as belonging to the producer of a consumer's application.
+    /// Marks these connections as belonging to the producer that a consumer application uses to write its output.
     pub(super) fn for_writing(self) -> Self {
         Self { purpose: Purpose::Producer, ..self }
     }
 
-    /// Marks these connections as belonging to one client of a service, which keeps them separate from those of the service's other
-    /// clients.
+    /// Marks these connections as belonging to one client of a service (a user program in the simulation). Each client of a service
+    /// has separate connections.
     pub(super) fn of_service(self, client: u8) -> Self {
         let is_for_coordinator = self.purpose.is_for_coordinator();
         Self { purpose: if is_for_coordinator { Purpose::ServiceCoordinator(client) } else { Purpose::Service(client) }, ..self }
@@ -294,8 +296,8 @@ impl<W> Connections<W> {
     /// Returns the available brokers with the fewest recent failures, breaking ties by the fewest in-flight requests.
     pub(super) fn least_loaded(&self, among: BrokerSet) -> Vec<BrokerId> {
         let available = || among.iter().filter(|broker| self.is_available(*broker));
-        // Kafka differs: it prefers brokers with an established connection, whereas the simulator prefers brokers without recent
-        // failures.
+        // Kafka differs: Kafka's clients prefer brokers with an established connection, whereas the simulator prefers brokers
+        // without recent failures.
         let load = |broker: BrokerId| (self.failures(broker), self.in_flight(broker));
         let least = available().map(load).min();
         available().filter(|broker| Some(load(*broker)) == least).collect()

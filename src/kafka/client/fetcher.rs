@@ -6,7 +6,7 @@
 //!
 //! Source: Kafka's `FetchCollector` and `CompletedFetch`.
 //!
-//! Kafka differs: it decodes batches during a poll, whereas the simulator decodes them when the response arrives.
+//! Kafka differs: Kafka's consumer decodes batches during a poll, whereas the simulator decodes them when the response arrives.
 
 use std::collections::VecDeque;
 use tribunal_model::sorted::{SortedMap, SortedSet};
@@ -135,8 +135,8 @@ impl Aborted {
             self.open.insert(producer);
         }
         let Some(producer) = header.producer_id else { return false };
-        // A control batch ends the producer's transaction. If the producer's next transaction was also aborted, it has a separate
-        // entry in the list.
+        // A control batch ends the producer's transaction. If the producer's next transaction was also aborted, that transaction
+        // has a separate entry in the list of aborted transactions.
         if header.attributes.is_control() { self.open.remove(&producer) } else { self.open.contains(&producer) }
     }
 }

@@ -74,7 +74,7 @@ impl GroupOperation {
         Self { order, coordinator: None, is_classic: false, partitions, look_ups: VecDeque::new(), brokers: None }
     }
 
-    /// Returns the API key under which the operation is reported.
+    /// Returns the API key that identifies this operation in events.
     pub(super) fn api(&self) -> ApiKey {
         match &self.order {
             GroupOrder::List => ApiKey::ListGroups,
@@ -331,7 +331,8 @@ fn specs(order: &GroupOrder) -> Vec<OffsetSpec> {
     }
 }
 
-/// Formats a response like the output of `kafka-consumer-groups.sh`. Returns no rows for a lookup, a change or an error.
+/// Formats a response like the output of `kafka-consumer-groups.sh`. Returns no rows for an internal lookup, for a request that
+/// modifies the group, or for an error.
 fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::ListGroups(response) if response.error.is_none() => groups(response),

@@ -50,7 +50,7 @@ impl OffsetQuery {
 ///
 /// # Panics
 ///
-/// Panics if a position to validate has no leader epoch, because such positions are never validated.
+/// Panics if a position has no leader epoch but is passed in for validation, which callers never do.
 pub(super) fn request(items: &[(LookedUp, LeaderIdAndEpoch)], isolation: IsolationLevel) -> Request {
     let mut begins = Vec::new();
     let mut ends = Vec::new();

@@ -73,8 +73,8 @@ pub(super) struct Metadata {
     version: u32,
     needs_update: bool,
     is_in_flight: bool,
-    /// The number of consecutive requests that failed or returned nothing new, which determines the backoff before the next
-    /// request.
+    /// The number of consecutive requests that failed or returned no new metadata. This count determines the backoff before the
+    /// next request.
     equivalent_responses: u32,
     next_allowed: Instant,
     last_update: Option<Instant>,
@@ -109,7 +109,7 @@ impl Metadata {
         }
         self.topics.push(KnownTopic::unknown(name.to_owned()));
         self.needs_update = true;
-        // Kafka differs: it requests metadata for a new topic without waiting for the backoff
+        // Kafka differs: Kafka's client requests metadata for a new topic without waiting for the backoff
         // (`Metadata.requestUpdateForNewTopics`).
         self.equivalent_responses = 0;
         self.topics.len() - 1
@@ -209,8 +209,8 @@ impl Metadata {
             self.rebootstrap();
             candidates = connections.least_loaded(self.bootstrap);
         }
-        // Kafka differs: it waits for a broker's reconnect backoff to expire. If all brokers are backing off, the simulated client
-        // sends the request anyway.
+        // Kafka differs: Kafka's client waits for a broker's reconnect backoff to expire. If all brokers are backing off, the
+        // simulated client sends the request anyway.
         if candidates.is_empty() {
             candidates = self.bootstrap.iter().collect();
         }
@@ -285,12 +285,12 @@ impl Metadata {
 
     fn schedule_next_update(&mut self, cx: &mut Context<'_>) {
         let failures = self.equivalent_responses.max(1);
-        // Kafka recomputes the jitter each time a client checks whether a refresh is due. A producer checks only when its backoff
-        // expires. A consumer checks on every response and keeps committing while its topic is deleted, so it effectively gets the
-        // shortest possible backoff.
+        // Kafka recomputes the jitter each time a client checks whether a refresh is due. A producer makes this check only when its
+        // backoff expires, whereas a consumer makes it on every response. A consumer keeps receiving commit responses while its
+        // topic is deleted, so it effectively gets the shortest possible backoff.
         //
-        // Kafka differs: the repeated jitter affects every metadata backoff. The simulator models the effect only for deleted
-        // topics, where it determines which client first discovers the recreated topic.
+        // Kafka differs: in Kafka, recomputing the jitter affects every metadata backoff. The simulator models the effect only for
+        // deleted topics, where it determines which client first discovers the recreated topic.
         let is_topic_gone = self.topics.iter().any(|topic| topic.id.is_some() && topic.is_deleted);
         let wait = if self.is_busy_without_topic && is_topic_gone {
             self.backoff.shortest_after(failures)
@@ -315,8 +315,8 @@ impl Metadata {
     }
 
     /// Records a leader epoch seen in the log or in a committed offset. If that epoch is newer than the cached epoch, the cached
-    /// leader is cleared and the metadata is refreshed. Otherwise a former leader might not have the offset, and the consumer would
-    /// reset its position.
+    /// leader is cleared and the metadata is refreshed. Without the refresh, the consumer might fetch from a former leader that
+    /// does not have the offset, and then reset its position.
     pub(super) fn note_epoch(&mut self, partition: TopicPartition, epoch: LeaderEpoch) {
         let topic = self.topics.iter_mut().find(|topic| topic.id == Some(partition.topic));
         let index = usize::try_from(partition.partition.0).ok();

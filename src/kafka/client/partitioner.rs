@@ -3,8 +3,8 @@
 //!
 //! The producer stays on the sticky partition until it has appended `batch.size` bytes. The producer then picks a new partition at
 //! random, favoring partitions with shorter queues. To avoid leaving a half-full batch behind, the switch is delayed until the
-//! current batch is full, up to twice `batch.size` (KAFKA-14156). Before Kafka 3.3, the producer switched partitions with every
-//! batch.
+//! current batch is full or the partition has received twice `batch.size` bytes (KAFKA-14156). Before Kafka 3.3, the producer
+//! switched partitions with every batch.
 //!
 //! Invariant: for a given key and partition count, the producer chooses the same partition as a real Kafka client with the same
 //! partitioner.
@@ -118,8 +118,8 @@ impl PartitionChooser {
         self.sticky
     }
 
-    /// Called when the next record would start a new batch in the sticky partition. Releases the sticky partition if it has reached
-    /// its limit.
+    /// Called when the next record would start a new batch in the sticky partition. Clears the sticky partition if it is time to
+    /// switch to another partition.
     pub(super) fn on_new_batch(&mut self) {
         let has_reached_limit = match self.stickiness {
             StickyPartitioner::PerBatch => true,
@@ -170,8 +170,8 @@ impl PartitionChooser {
         }
     }
 
-    /// Counts the bytes appended to the sticky partition. Releases the partition once it has received `batch.size` bytes and its
-    /// last batch is full, or at the latest after twice `batch.size` bytes.
+    /// Counts the bytes appended to the sticky partition. The producer switches away from the sticky partition once that partition
+    /// has received `batch.size` bytes and its last batch is full, or at the latest after twice `batch.size` bytes.
     pub(super) fn note_appended(&mut self, partition: PartitionIndex, bytes: u64, is_batch_full: bool) {
         if self.sticky != Some(partition) || self.stickiness == StickyPartitioner::PerBatch {
             return;

@@ -82,7 +82,7 @@ pub(super) struct RecordBody {
     pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
 }
 
-/// An offset that a service has stored for its next commit.
+/// An offset that a user program has stored for its next commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct StoredOffset {
     pub(super) offset: Offset,
@@ -104,7 +104,8 @@ pub(super) struct Buffer {
     pub(super) high_watermark: Offset,
     /// Whether a corrupt batch follows the buffered records.
     pub(super) is_damaged: bool,
-    /// The arrival of the Fetch response, which is recorded as the cause of the poll that returns the records.
+    /// The event for the arrival of the Fetch response. The trace records this event as the cause of the poll that returns the
+    /// records.
     pub(super) arrived: Trail,
 }
 
@@ -132,7 +133,8 @@ pub(super) struct AssignedPartition {
     pub(super) is_pending_revocation: bool,
     /// The records that have been fetched but not yet returned by a poll.
     pub(super) buffer: Option<Buffer>,
-    /// The offset that a service has stored for its next commit. Other applications commit their position instead.
+    /// The offset that a user program has stored for its next commit. Applications declared in a scenario commit their position
+    /// instead.
     pub(super) stored: Option<StoredOffset>,
     /// The error that stopped the partition, which is kept until it has been delivered to the application.
     pub(super) failure: Option<ErrorCode>,

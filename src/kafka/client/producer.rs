@@ -6,8 +6,8 @@
 //!
 //! Invariant: records enter the accumulator in the order in which the application sent them. Every send completes exactly once.
 //!
-//! Kafka differs: its `send()` blocks the calling thread until the topic is known. In the simulator, the application continues, and
-//! each send keeps the timestamp of its call and has a separate `max.block.ms` deadline.
+//! Kafka differs: Kafka's `send()` blocks the calling thread until the topic is known. In the simulator, the application continues,
+//! and each send keeps the timestamp of its call and has a separate `max.block.ms` deadline.
 //!
 //! This module does not model producer interceptors.
 
@@ -149,7 +149,7 @@ impl Producer {
         }
         let turn = cx.trail();
         let mut missing = None;
-        // Track the blocked topics and their skipped sends, so that sends to other topics can proceed. Most producers have only one
+        // Set aside the records for blocked topics, so that records for other topics can proceed. Most producers have only one
         // topic.
         let (mut passed_over, mut stopped) = (VecDeque::new(), Vec::new());
         // To preserve record order, a blocked send also blocks all later sends to the same topic. If memory is exhausted, all sends
@@ -319,7 +319,7 @@ impl Machine for Producer {
             }
         }
         self.make_progress(cx);
-        // A consumer's application makes the transactional calls on its producer directly.
+        // A consumer application calls its producer's transactional methods directly, so it needs no call queue.
         if self.is_transactional() && !self.sender.reports_completions() {
             self.make_calls(cx);
             // A call that needs no request returns immediately, so continue with the next call.

@@ -18,7 +18,7 @@ impl QueueId {
         Self(topic.expect("a producer has fewer than 4,096 topics") << PARTITION_BITS | partition.0)
     }
 
-    /// Returns the ID as an integer, for use as the key of a timer or a random choice.
+    /// Returns the queue ID as an integer, which identifies the queue's timers and its random number stream.
     pub(super) fn number(self) -> u32 {
         self.0
     }

@@ -276,8 +276,8 @@ impl Sender {
         }
     }
 
-    /// Handles a failed connection attempt, after which the queued requests were never transmitted. Kafka sends batches only over
-    /// an established connection, so the batches return to their queues without using up a retry.
+    /// Handles a failed connection attempt, which means that the requests queued for the broker were never transmitted. Kafka sends
+    /// batches only over an established connection, so the batches return to their queues without using up a retry.
     pub(super) fn handle_unconnected(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         self.metadata.request_update();
         self.take_back(broker, cx);
@@ -389,8 +389,8 @@ impl Sender {
             // If the first batch exceeds `max.request.size`, it is sent alone, because it could otherwise never be sent
             // (`RecordAccumulator.drainBatchesForOneNode`).
             let max_bytes = if drained.is_empty() { None } else { Some(room) };
-            // Kafka differs: it ends the request at the first batch that does not fit and starts the next request with that batch.
-            // The simulator may still add a smaller batch from a later partition.
+            // Kafka differs: Kafka's producer ends the request at the first batch that does not fit and starts the next request
+            // with that batch. The simulator may still add a smaller batch from a later partition.
             let Some(key) = self.accumulator.drain_first(queue, Some(known.epoch), cx.mono(), max_bytes) else { continue };
             let batch = self.accumulator.batch(key).expect("a drained batch is unfinished");
             batch.tried_epoch = Some(known.epoch);
@@ -511,8 +511,8 @@ impl Sender {
     }
 }
 
-/// Redirects a batch to the topic that currently has the batch's topic name. Batches are queued by topic name, and the topic ID is
-/// looked up when the request is built (KIP-516). Records queued for a deleted topic therefore go to the recreated topic.
+/// Updates a batch's topic ID to the ID that its topic name currently resolves to. Batches are queued by topic name, and the topic
+/// ID is looked up when the request is built (KIP-516). Records queued for a deleted topic therefore go to the recreated topic.
 fn move_to_topic(batch: &mut ProducerBatch, to: TopicPartition, cx: &mut Context<'_>) {
     let from = std::mem::replace(&mut batch.partition, to);
     if from == to {

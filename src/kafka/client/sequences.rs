@@ -29,13 +29,13 @@ struct PartitionSequences {
     last_acknowledged: Option<Sequence>,
     /// The unfinished batches, in sequence order.
     open: Vec<BatchKey>,
-    /// The sequence number that follows an expired batch that the broker may have stored. New batches wait until the producer knows
-    /// whether there is a gap before this sequence number.
+    /// The sequence number after an expired batch whose outcome is unknown. New batches wait until the producer knows whether there
+    /// is a gap before this sequence number.
     unresolved: Option<Sequence>,
 }
 
 impl PartitionSequences {
-    /// The sequence after the last acknowledged one.
+    /// Returns the sequence number that follows the last acknowledged sequence number.
     fn expected(&self) -> Sequence {
         self.last_acknowledged.map_or(Sequence::FIRST, |last| last.plus(1))
     }
@@ -208,8 +208,8 @@ impl Sequences {
         }
     }
 
-    /// Checks the partitions that have an unresolved expired batch. Once a partition's other batches have completed, the producer
-    /// can tell whether its sequence numbers have a gap.
+    /// Checks the partitions that have an expired batch with an unknown outcome. Once a partition's other batches have completed,
+    /// the producer can tell whether its sequence numbers have a gap.
     fn resolve(&mut self) {
         for (partition, sequences) in &mut self.partitions {
             if sequences.unresolved.is_none() || !sequences.open.is_empty() {

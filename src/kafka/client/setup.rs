@@ -21,7 +21,7 @@ pub struct ProducerSetup {
     /// The plan for grouping records into transactions automatically, or `None` if the scenario lists the transactional calls
     /// explicitly.
     pub transactions: Option<TransactionPlan>,
-    /// The variants that select current or historical Kafka behavior.
+    /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
 }
 
@@ -43,7 +43,7 @@ pub struct ConsumerSetup {
     pub pattern: Option<String>,
     /// The application's behavior between polls.
     pub application: ApplicationSetup,
-    /// The variants that select current or historical Kafka behavior.
+    /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
 }
 

@@ -66,8 +66,8 @@ pub(super) struct TransactionManager {
     error: Option<ErrorCode>,
     /// The call whose operation is in progress, even if the call itself has timed out.
     operation: Option<TransactionCall>,
-    /// The partitions that the coordinator has added to the transaction, while `unadded` holds those still to be added. Both sets
-    /// are unused in transaction version 2, where partition leaders add the partitions.
+    /// The partitions that the coordinator has added to the transaction. The field `unadded` holds the partitions that still need
+    /// to be added. Neither `added` nor `unadded` is used in transaction version 2, where partition leaders add the partitions.
     added: SortedSet<QueueId>,
     unadded: SortedSet<QueueId>,
     /// The partitions in the last AddPartitionsToTxn request (`pendingPartitionsInTransaction`). The response does not cover
@@ -124,8 +124,8 @@ impl TransactionManager {
         if let Some(code) = self.error.filter(|_| !may_end) {
             return CallResult::Failed(code);
         }
-        // After a call exceeds `max.block.ms`, the application may only repeat the same call. The exception is a pending
-        // `sendOffsetsToTransaction`, which does not prevent the transaction from ending.
+        // After a call exceeds `max.block.ms`, the application may only repeat the same call. However, a pending
+        // `sendOffsetsToTransaction` call does not prevent the transaction from ending.
         if let Some(operation) = self.operation.filter(|operation| *operation != TransactionCall::SendOffsets) {
             return if operation == call { CallResult::Waiting } else { CallResult::Illegal(self.state) };
         }
@@ -351,7 +351,8 @@ mod tests {
         }
     }
 
-    /// Covers only the original protocol, because in transaction version 2 the coordinator gives every transaction a new epoch.
+    /// This test covers only the original transaction protocol, because in transaction version 2 the coordinator gives every
+    /// transaction a new epoch.
     #[test]
     fn before_version_2_the_next_epoch_depends_on_when_a_record_failed() {
         let after_abort = |is_aborting_already| {

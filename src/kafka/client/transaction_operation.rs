@@ -37,7 +37,7 @@ impl TransactionOperation {
         Self { order, coordinator: None, leader: None, brokers: None }
     }
 
-    /// Returns the API key under which the operation is reported.
+    /// Returns the API key that identifies this operation in events.
     pub(super) fn api(&self) -> ApiKey {
         match &self.order {
             TransactionOrder::List => ApiKey::ListTransactions,
@@ -124,7 +124,7 @@ impl TransactionOperation {
             let is_empty = response.brokers.is_empty();
             return if is_empty { NextStep::Retry(ErrorCode::CoordinatorNotAvailable) } else { NextStep::Continue };
         };
-        // Kafka differs: it waits for a nonexistent topic until `default.api.timeout.ms` expires.
+        // Kafka differs: if the topic does not exist, Kafka's admin client waits for it until `default.api.timeout.ms` expires.
         let topic = response.topics.iter().find(|topic| topic.name == named.topic && topic.error.is_none());
         let known = topic.and_then(|topic| topic.partitions.iter().find(|known| known.partition == named.partition));
         let Some((topic, known)) = topic.zip(known) else { return NextStep::Done(Some(ErrorCode::UnknownTopicOrPartition)) };
@@ -151,7 +151,8 @@ fn on_error(code: ErrorCode) -> NextStep {
     if code.is_retriable() { NextStep::Retry(code) } else { NextStep::Done(Some(code)) }
 }
 
-/// Formats a response like the output of `kafka-transactions.sh`. Returns no rows for a lookup, a change or an error.
+/// Formats a response like the output of `kafka-transactions.sh`. Returns no rows for an internal lookup, for a request that
+/// modifies a transaction, or for an error.
 pub(super) fn rows(response: &Response) -> Vec<String> {
     match response {
         Response::ListTransactions(response) if response.error.is_none() => {

@@ -91,13 +91,13 @@ impl TryHandler<DeleteGroupsRequest> for GroupCoordinator {
 }
 
 impl GroupCoordinator {
-    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist or, as in Kafka, if
-    /// it uses the other protocol. Errors from `shard_of` are propagated.
+    /// Describes a group that uses the given protocol. Returns GROUP_ID_NOT_FOUND if the group does not exist. As in Kafka, a group
+    /// that uses the other protocol causes the same error. Errors from `shard_of` are propagated.
     fn describe(&mut self, id: &GroupId, kind: GroupKind, ctx: &CoordinatorContext<'_, '_>) -> Result<DescribedGroup, ErrorCode> {
         let shard_id = self.shard_of(id, ctx)?;
         let shard = self.shard_mut(shard_id);
         let Some(group) = shard.groups.get(id) else {
-            // A group that only stores offsets is described as an empty classic one.
+            // A group that only stores offsets is described as an empty classic group.
             let is_simple = shard.is_simple(id) && kind == GroupKind::Classic;
             let group = is_simple.then(|| describe_classic(&ClassicGroup::new(id.clone(), Timestamp::NONE)));
             return group.ok_or(ErrorCode::GroupIdNotFound);

@@ -215,7 +215,8 @@ pub(super) fn record_of(group: &GroupId, item: &OffsetToCommit, committed_at: Ti
     GroupRecord::Offset(group.clone(), item.partition.clone(), stored)
 }
 
-/// Builds the event that reports an offset record. `by` contains the committing member, its epoch and the step of its request.
+/// Builds the event for an offset commit record or its tombstone. The argument `by` holds the committing member, the member's epoch
+/// and the simulation step of the request.
 pub(super) fn fact_of(record: &GroupRecord, partition: TopicPartition, by: (MemberId, i32, Step)) -> GroupFact {
     let (group, (member, epoch, decided)) = (record.group().clone(), by);
     match record {

@@ -28,7 +28,7 @@ pub struct CoordinatorContext<'a, 'c> {
     pub members: &'a Membership,
     pub topics: &'a TopicsView,
     pub config: &'a BrokerConfig,
-    /// The variants that select current or historical Kafka behavior.
+    /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
     /// The topic ID and partition count of `__consumer_offsets`, or `None` until the topic exists.
     pub offsets_topic: Option<(TopicId, u32)>,

@@ -4,8 +4,9 @@
 //! Invariant: [`GroupRecord::decode`] is the inverse of [`GroupRecord::encode`]. Decoding returns a [`StorageError`] for any other
 //! input and never panics.
 //!
-//! Kafka differs: it encodes records as generated protocol messages and embeds subscriptions as opaque bytes. The simulator uses a
-//! custom compact format for both (see [`GroupKey`] for keys and `protocol/group` for subscriptions).
+//! Kafka differs: Kafka's coordinator encodes records as generated protocol messages and embeds subscriptions as opaque bytes. The
+//! simulator uses a custom compact format for both records and subscriptions (see [`GroupKey`] for keys and `protocol/group` for
+//! subscriptions).
 //!
 //! Source: Kafka's `GroupCoordinatorRecordHelpers`; KIP-848.
 

@@ -261,14 +261,14 @@ impl GroupCoordinator {
         let (decision, response) = decision.split();
         let reply = PendingReply { reply_to, response, request: request.clone().into() };
         self.apply_decision_and_reply(shard_id, id, decision, reply, ctx)?;
-        // Record the reported partitions last, because a new member exists only after the decision has been applied.
+        // Record the reported partitions last, because a new member exists only after its records have been applied.
         if let (Some(Group::Consumer(group)), Some(owned)) = (self.shard_mut(shard_id).groups.get_mut(id), &request.owned) {
             group.note_reported(&request.member, owned);
         }
         Ok(())
     }
 
-    /// Applies a decision for a consumer-protocol group and responds once its records are committed.
+    /// Applies a `Decision` to a consumer-protocol group and responds once its records are committed.
     fn apply_decision_and_reply(
         &mut self,
         shard_id: TopicPartition,
@@ -284,8 +284,9 @@ impl GroupCoordinator {
         Ok(())
     }
 
-    /// Appends and applies the records of a decision for a consumer-protocol group. Returns the offset after the records, or `None`
-    /// if the decision has no records. If [`GroupCoordinator::append`] fails, its error is returned and the group is unchanged.
+    /// Appends and applies the records of a `Decision` for a consumer-protocol group. Returns the offset after the records, or
+    /// `None` if there are no records to append. If [`GroupCoordinator::append`] fails, its error is returned and the group is
+    /// unchanged.
     pub(super) fn apply_decision(
         &mut self,
         shard_id: TopicPartition,
@@ -307,7 +308,7 @@ impl GroupCoordinator {
         let before = self.shard_mut(shard_id).groups.get(id).map(Group::status);
         if was_classic && let Some(group) = self.shard_mut(shard_id).groups.remove(id) {
             self.cancel_timers(id, &group);
-            // Make the waiting members rejoin, so that the upgraded group serves them.
+            // Make the members with pending requests rejoin, so that the upgraded group handles their requests.
             reject_waiting_members(group, ErrorCode::RebalanceInProgress, ctx);
         }
         for record in &records {
@@ -337,8 +338,8 @@ impl GroupCoordinator {
         Ok(end)
     }
 
-    /// Applies the side effects of a classic group's decision. If the group must be persisted, the responses are delayed until the
-    /// write commits.
+    /// Applies the side effects that a classic group has collected in a `ClassicOutcome`. If the group must be persisted, the
+    /// responses are delayed until the write commits.
     pub(super) fn apply_classic_outcome(
         &mut self,
         shard_id: TopicPartition,

@@ -2,8 +2,8 @@
 //! topics.
 //!
 //! When a broker becomes the leader of a coordinator partition, the runtime replays the log in chunks to rebuild the partition's
-//! state. While serving requests, the coordinator appends records and parks the follow-up work until the high watermark passes
-//! those records. When the broker loses leadership, the runtime releases the state and returns the parked writes to the
+//! state. While serving requests, the coordinator appends records and defers the follow-up work until the high watermark passes
+//! those records. When the broker loses leadership, the runtime unloads the partition's state and returns the pending writes to the
 //! coordinator.
 //!
 //! ```text
@@ -20,7 +20,8 @@
 //!
 //! Source: Kafka's `CoordinatorRuntime` and `CoordinatorLoaderImpl`.
 //!
-//! Kafka differs: it serves a partition as soon as the log has been replayed, even if some records are not committed yet.
+//! Kafka differs: Kafka's coordinator serves a partition as soon as the log has been replayed, even if some records are not
+//! committed yet.
 
 use std::fmt::Debug;
 use std::ops::{Deref, DerefMut};
@@ -85,7 +86,8 @@ pub(super) struct ParkedWrite<W> {
     pub(super) partition: TopicPartition,
     /// The offset after the written records. The write is committed when the high watermark reaches this offset.
     pub(super) end: Offset,
-    /// The cause of the write, which is attached to the events that its commit produces.
+    /// The event that caused the write. The trace also records this event as the cause of the events that are emitted when the
+    /// write commits.
     pub(super) trail: Trail,
     pub(super) on_commit: W,
 }
@@ -174,8 +176,8 @@ impl<S: ShardState> Runtime<S> {
         served.map(|(partition, shard)| (*partition, &shard.shard))
     }
 
-    /// Parks `on_commit` until all records below `end` are committed. The caller must then check whether the records are already
-    /// committed, as they are with a single replica.
+    /// Defers the action `on_commit` until all records below `end` are committed. The caller must then check whether the records
+    /// are already committed, which is always the case if the partition has a single replica.
     pub(super) fn park(
         &mut self,
         partition: TopicPartition,
@@ -196,8 +198,8 @@ impl<S: ShardState> Runtime<S> {
         self.writes.iter().filter(|(_, write)| is_committed(write)).map(|(number, _)| *number).collect()
     }
 
-    /// Removes a committed write and restores its cause in the context. Returns `None` if the write was already completed as a side
-    /// effect of another write.
+    /// Removes a committed write from the pending writes, and makes the write's original cause the cause of subsequent events.
+    /// Returns `None` if the write was already completed as a side effect of another write.
     pub(super) fn take_committed(&mut self, number: u64, ctx: &mut CoordinatorContext<'_, '_>) -> Option<ParkedWrite<S::Write>> {
         self.timers.cancel(RuntimeTimer::Commit(number).into());
         let write = self.writes.remove(&number)?;

@@ -196,7 +196,8 @@ impl CoordinatorShard {
         }
         let offsets = self.offsets.entry(id.clone()).or_default();
         offsets.apply(partition, value.as_ref());
-        // Only a simple group keeps an empty entry, because that entry is the only evidence that the group exists.
+        // Only a simple (offsets-only) group keeps an empty entry in `offsets`, because that entry is the only evidence that the
+        // group exists.
         if offsets.is_empty() && self.groups.contains_key(id) {
             self.offsets.remove(id);
         }

@@ -87,7 +87,7 @@ impl GroupCoordinator {
         }
     }
 
-    /// Applies the timer updates from a decision for a consumer-protocol group.
+    /// Applies the timer updates from a `Decision` for a consumer-protocol group.
     pub(super) fn update_timers(&mut self, id: &GroupId, updates: Vec<TimerUpdate>, ctx: &CoordinatorContext<'_, '_>) {
         for update in updates {
             match update {
@@ -102,7 +102,8 @@ impl GroupCoordinator {
                 }
                 TimerUpdate::Join(member, after) => {
                     let timer = CoordinatorTimer::Join(id.clone(), member);
-                    // Every heartbeat requests this timer again, so a running timer must not be extended.
+                    // Every heartbeat asks to start the join timer again, so leave a running timer unchanged instead of extending
+                    // it.
                     if self.runtime.timers.due(&timer).is_none() {
                         self.set_timer(timer, Some(after), ctx);
                     }

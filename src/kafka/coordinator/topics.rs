@@ -53,15 +53,16 @@ impl TopicsView {
         self.by_name.iter().map(|(name, (topic, partitions))| (name.as_str(), *topic, *partitions))
     }
 
-    /// Converts a partition from its topic ID to its topic name. Returns `None` if the topic does not exist.
+    /// Converts a partition identified by topic ID into a partition identified by topic name. Returns `None` if the topic does not
+    /// exist.
     #[must_use]
     pub fn named(&self, partition: TopicPartition) -> Option<NamedPartition> {
         let topic = self.name(partition.topic)?.to_owned();
         Some(NamedPartition { topic, partition: partition.partition })
     }
 
-    /// Converts a partition from its topic name to its topic ID, without checking the partition index. Returns `None` if the topic
-    /// does not exist.
+    /// Builds a `TopicPartition` by resolving a topic name to its ID, without checking the partition index. Returns `None` if the
+    /// topic does not exist.
     #[must_use]
     pub fn partition(&self, topic: &str, partition: PartitionIndex) -> Option<TopicPartition> {
         let (topic, _) = self.topic(topic)?;

@@ -25,7 +25,8 @@ use tribunal_model::record::{BatchBuilder, stamp_transactional};
 #[derive(Clone, Debug)]
 pub(super) struct PendingOffset {
     pub(super) record: GroupRecord,
-    /// The committing member, its epoch and the step of its request, or `None` if the offset was loaded from the log.
+    /// The committing member, the member's epoch and the simulation step of the request, or `None` if the offset was loaded from
+    /// the log.
     pub(super) by: Option<(MemberId, i32, Step)>,
 }
 

@@ -1,4 +1,4 @@
-//! The group coordinator's write path. The coordinator appends the records of a decision as one batch to the group's partition of
+//! The group coordinator's write path. The coordinator appends the records for each change as one batch to the group's partition of
 //! `__consumer_offsets`, with `acks=all`. Once the batch is committed, the coordinator applies any offsets, emits the related
 //! events and sends the responses. The [`Runtime`](super::runtime::Runtime) loads the partitions and tracks the pending writes.
 //!
@@ -27,7 +27,8 @@ use tribunal_model::time::Instant;
 pub(super) enum OnCommit {
     /// Sends the reply once the writes to the other listed partitions are also committed.
     Reply { reply: PendingReply, also: Vec<(TopicPartition, Offset)> },
-    /// Activates a classic group's new assignment or replaced static member, and sends the listed responses.
+    /// Applies a classic group's new assignment or completes the replacement of a static member, and then sends the listed
+    /// responses.
     Assignment { group: GroupId, generation: i32, replies: Vec<(ReplyTo, Response)> },
     /// Applies the offsets and tombstones, emits the events, and responds to the request if there is one.
     Offsets { records: Vec<GroupRecord>, facts: Vec<GroupFact>, reply: Option<PendingReply> },
@@ -133,7 +134,8 @@ impl GroupCoordinator {
         self.runtime.serves(shard_id.partition).is_ok()
     }
 
-    /// Returns a shard that [`GroupCoordinator::shard_of`] found earlier in the same step.
+    /// Returns the state of a `__consumer_offsets` partition that [`GroupCoordinator::shard_of`] found earlier in the same
+    /// simulation step.
     pub(super) fn shard_mut(&mut self, shard_id: TopicPartition) -> &mut CoordinatorShard {
         self.runtime.shards.get_mut(&shard_id.partition).expect("shard_of found this shard earlier in the same step")
     }

@@ -193,7 +193,8 @@ fn read(path: &Path) -> Outcome<Value> {
     serde_json::from_str(&lines.join("\n")).map_err(|error| format!("{}: {error}", path.display()).into())
 }
 
-/// Renames the response's structs whose names clash with the request's structs, because both are generated in the same module.
+/// Renames each response struct whose name clashes with a request struct, because the request and the response are generated in the
+/// same module.
 fn with_own_names(request: &Value, response: &Value) -> Value {
     let taken = struct_names(request);
     let mut response = response.clone();

@@ -15,7 +15,7 @@
 //! | Writing output records | `writing`, then `producer` in the parent directory |
 //!
 //! Tests: golden scripts in `tests/machines/golden/client` (`group_application_*`) and scenarios in
-//! `tests/runs/scenario_groups.rs`. The checks verify the invariants when `scenarios/chaos/groups.toml` and
+//! `tests/runs/scenario_groups.rs`. The simulator also checks the invariants when `scenarios/chaos/groups.toml` and
 //! `scenarios/chaos/transactions.toml` run.
 
 mod processing;
@@ -58,8 +58,9 @@ pub struct WriteSetup {
 }
 
 impl WriteSetup {
-    /// Returns the output record for an input record, or `None` if the input is filtered out. The output has the same key as the
-    /// input, and its value includes the input's location, `place`. A tombstone produces a tombstone.
+    /// Returns the output record for an input record, or `None` if the input is filtered out. The output record has the same key as
+    /// the input record, and its value includes `place`, which is the input record's location. If the input record is a tombstone,
+    /// the output record is also a tombstone.
     #[must_use]
     pub fn output(&self, place: &str, key: Option<&Bytes>, value: Option<&Bytes>) -> Option<NewRecord> {
         let text = value.map(|value| String::from_utf8_lossy(value));

@@ -9,9 +9,10 @@
 //! with a worker:  poll ──► [commit] ──► poll …    while the worker runs:  record ──► record ──► …
 //! ```
 //!
-//! After a failed commit, the application normally continues with the records that it has already polled. An application that
-//! commits before processing discards them instead, because another group member may now own their partitions. If an output record
-//! cannot be written, the application also continues, but the input record does not count as processed.
+//! After a failed commit, the application normally continues with the records that it has already polled. If the application
+//! commits before processing, it discards the polled records after a failed commit, because another group member may now own their
+//! partitions. If an output record cannot be written, the application also continues, but the input record does not count as
+//! processed.
 //!
 //! Invariant: records are processed in poll order, and each incarnation of the process handles a polled record once.
 
@@ -39,7 +40,7 @@ pub(super) struct PolledRecord {
     pub(super) digest: Digest,
     /// The output record that the application writes for this record.
     pub(super) output: Option<Box<NewRecord>>,
-    /// The poll that returned the record. That poll is recorded as the cause of the record's processing events.
+    /// The poll that returned the record. The trace records this poll as the cause of the record's processing events.
     pub(super) polled: Trail,
 }
 
@@ -243,8 +244,8 @@ impl Consumer {
     }
 
     // ANCHOR: commit-after
-    /// Called when all records from a poll have been processed or passed to the worker. If the application commits at this point,
-    /// it first waits for its output records.
+    /// Called when all records from a poll have been processed or passed to the worker. If the application commits after
+    /// processing, it first waits for its output records to complete.
     fn commit_after(&mut self, cx: &mut Context<'_>) {
         let waits = matches!(
             self.application.commit,

@@ -63,7 +63,7 @@ impl Consumer {
             {
                 self.call_producer(call, cx);
             }
-            // The application will see the failed send when it tries to commit.
+            // The application learns that the send failed when it tries to commit the transaction.
             Some(_) if call == TransactionCall::Send => {}
             Some(ProducerState::InTransaction | ProducerState::AbortableError) if call != TransactionCall::Abort => {
                 self.call_producer(TransactionCall::Abort, cx);

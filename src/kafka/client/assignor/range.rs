@@ -1,5 +1,5 @@
 //! The range assignor, which divides each topic's partitions into one contiguous range per subscriber. If the partitions do not
-//! divide evenly, the first members each get one extra partition.
+//! divide evenly, the first few members each get one extra partition.
 //!
 //! Invariant: for each topic, the partition counts of any two subscribers differ by at most one. Topics with the same subscribers
 //! and partition count are divided identically, so records with the same key go to the same member.
@@ -27,7 +27,7 @@ pub(super) fn assign(members: &[AssignorMember], topics: &BTreeMap<String, u32>)
     for (topic, partitions) in topics {
         let subscribers = subscribers.remove(topic).unwrap_or_default();
         let Some(count) = u32::try_from(subscribers.len()).ok().filter(|count| *count > 0) else { continue };
-        // Each topic is divided independently, so the first members may get an extra partition from every topic.
+        // Each topic is divided independently, so the members that sort first may get an extra partition from every topic.
         let (each, remainder) = (partitions / count, partitions % count);
         let mut next = 0;
         for (index, number) in subscribers.into_iter().zip(0_u32..) {

@@ -2,8 +2,8 @@
 //!
 //! The algorithm treats assignment as a minimum-cost flow problem, in which partitions move between subscribers along chains of
 //! members. The graph has one node per member and an extra node that accounts for the load at both ends of a chain. A chain that
-//! improves the balance or reduces the number of moved partitions forms a negative-cost cycle in this graph. The algorithm applies
-//! such cycles until none remain, at which point the assignment is optimal.
+//! improves the balance or reduces the number of moved partitions forms a negative-cost cycle in this graph. The algorithm moves
+//! partitions along negative-cost cycles until no such cycle remains, at which point the assignment is optimal.
 //!
 //! Invariant: the result minimizes the sum of squared member loads. Among equally balanced assignments, the result moves the fewest
 //! partitions away from their previous owners.
@@ -102,7 +102,7 @@ fn edges(items: &[MovablePartition], members: usize) -> Vec<MoveEdge> {
             }
         }
     }
-    // Balance has priority, so its weight exceeds the cost of moving every partition.
+    // Balance has priority over stickiness, so the weight of an imbalance exceeds the cost of moving every partition.
     let weight = i64::try_from(items.len()).expect("the partition count fits in an i64") + 1;
     let counted = loads.into_iter().enumerate().flat_map(|(index, size)| {
         let size = i64::from(size);

@@ -108,8 +108,8 @@ impl KafkaConsumer {
                     self.fetching = self.fetching.without(broker);
                     for wanted in wanted {
                         let Some(assigned) = self.assigned.get_mut(&wanted.number) else { continue };
-                        // The preferred read replica may be permanently down, so clear it instead of retrying until the preference
-                        // expires (`AbstractFetch.handleFetchFailure`).
+                        // The preferred read replica may be permanently down, so clear the preference now instead of retrying that
+                        // replica until the preference expires (`AbstractFetch.handleFetchFailure`).
                         assigned.preferred.take_if(|(replica, _)| *replica == broker);
                     }
                 }

@@ -149,7 +149,7 @@ impl KafkaConsumer {
     }
 
     /// Computes the assignment once the group leader has metadata for all subscribed topics, or once a metadata refresh has failed
-    /// to find them.
+    /// to find the missing topics.
     fn assign_when_topics_known(&mut self, response: JoinGroupResponse, metadata_version: u32, cx: &mut Context<'_>) {
         let awaits_metadata = self.metadata.is_waiting() && self.metadata.version() == metadata_version;
         let mut subscribed: SortedMap<String, Option<u32>> = SortedMap::new();
@@ -206,8 +206,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Applies the assignment once its topics are known, or once a metadata refresh has failed to find them. If the subscription
-    /// has changed in the meantime, the member rejoins instead.
+    /// Applies the assignment once the consumer has metadata for all assigned topics, or once a metadata refresh has failed to find
+    /// the missing topics. If the subscription has changed in the meantime, the member rejoins instead.
     fn apply_assignment_when_topics_known(
         &mut self,
         assignment: Vec<NamedPartition>,

@@ -38,7 +38,7 @@ impl KafkaConsumer {
             self.unsubscribe(cx);
         } else if self.auto_commits() {
             // Commit now, because no rebalance will commit the positions of the removed partitions (`ClassicKafkaConsumer.assign`).
-            // Kafka differs: it commits at this point only if `auto.commit.interval.ms` has elapsed.
+            // Kafka differs: Kafka's consumer commits during `assign` only if `auto.commit.interval.ms` has elapsed.
             self.commit_positions(CommitWaiter::AutoCommit, cx);
         }
         let is_removed = |named: Option<NamedPartition>| named.is_none_or(|named| !partitions.contains(&named));

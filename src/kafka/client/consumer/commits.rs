@@ -1,19 +1,19 @@
 //! Offset commits. A consumer always commits the offset of the *next* record to read.
 //!
-//! A synchronous commit is retried until it succeeds, fails with a non-retriable error, or times out. The timeout is
-//! `default.api.timeout.ms` for a commit by the application, and the rebalance timeout for a commit before a revocation. An
-//! asynchronous commit is sent only once. If an auto-commit fails with a retriable error, the next auto-commit is scheduled early.
+//! A synchronous commit is retried until it succeeds, fails with a non-retriable error, or times out. A commit by the application
+//! times out after `default.api.timeout.ms`, and a pre-revocation commit times out after the rebalance timeout. An asynchronous
+//! commit is sent only once. If an auto-commit fails with a retriable error, the next auto-commit is scheduled early.
 //!
 //! Invariant: each CommitInvoked event is followed by exactly one CommitAnswered event, unless the process exits first. A commit
-//! counts as stored only if the coordinator acknowledges it. If a member loses a partition while its commit before revocation is
-//! pending, the member no longer sends that offset, because the new owner may have committed a later offset.
+//! counts as stored only if the coordinator acknowledges it. If a member loses a partition while its pre-revocation commit is
+//! pending, the member drops that partition from the commit, because the new owner may have committed a later offset.
 //!
 //! Source: Kafka's `ConsumerCoordinator` (`commitOffsetsSync`, `OffsetCommitResponseHandler`) and `CommitRequestManager`; KIP-211,
 //! KIP-320, KIP-848.
 //!
-//! Kafka differs: when it retries the commit before a revocation, it sends the latest positions of all partitions. The simulator
-//! resends the positions from the first attempt for the partitions that the member still owns, because the application may still be
-//! processing newer records.
+//! Kafka differs: when Kafka's consumer retries a pre-revocation commit, it sends the latest positions of all partitions. For the
+//! partitions that the member still owns, the simulator resends the positions from the first attempt, because the application may
+//! still be processing newer records.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;
@@ -32,12 +32,12 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use tribunal_model::protocol::{MemberEpoch, NamedPartition, OffsetCommitRequest, OffsetCommitResponse, OffsetToCommit};
 use tribunal_model::time::{Duration, Instant, Trail};
 
-/// Identifies a consumer's commit until the commit completes. Partitions, in contrast, are identified by plain integers, which are
-/// their keys in `KafkaConsumer::assigned`.
+/// Identifies a pending offset commit. The ID is a separate type because the consumer uses plain integers for partitions (the keys
+/// of `KafkaConsumer::assigned`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::client) struct CommitId(u32);
 
-/// The origin of a commit, which determines what waits for the response.
+/// The origin of a commit, which determines whether the application or a rebalance waits for the response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum CommitWaiter {
     /// A `commitAsync` call, which does not block.
@@ -47,7 +47,7 @@ pub(in crate::client) enum CommitWaiter {
     AutoCommit,
     /// A `commitSync` call, which blocks the application.
     Application,
-    /// The commit before a revocation, which delays the revocation until the commit completes.
+    /// The commit that precedes a revocation. The partitions are not revoked until this commit completes.
     Member,
 }
 
@@ -74,7 +74,8 @@ struct PositionToCommit {
     leader_epoch: Option<LeaderEpoch>,
 }
 
-/// The partitions of a commit, stored as parallel lists of local IDs, offsets for events, and entries for the request.
+/// The partitions of a commit, stored as three parallel lists: the local partition IDs, the offsets to report in events, and the
+/// entries of the OffsetCommit request.
 #[derive(Default)]
 struct CommittedPartitions {
     partition_numbers: Vec<u32>,
@@ -157,7 +158,8 @@ impl KafkaConsumer {
         let mut partitions = Vec::new();
         for (number, assigned) in &self.assigned {
             if self.notices.is_some() {
-                // A service commits its stored offsets instead of its positions, and skips offsets that are already committed.
+                // A user program's consumer commits its stored offsets instead of its positions, and skips offsets that are already
+                // committed.
                 let stored = assigned.stored.filter(|stored| !stored.is_committed);
                 let position = |stored: StoredOffset| PositionToCommit {
                     number: *number,
@@ -176,7 +178,7 @@ impl KafkaConsumer {
         self.commit(&partitions, waiter, cx)
     }
 
-    /// Returns the offsets that a service has stored but not yet committed.
+    /// Returns the offsets that a user program has stored but not yet committed.
     pub(in crate::client) fn stored(&self) -> Vec<OffsetToCommit> {
         let stored = |assigned: &AssignedPartition| {
             let StoredOffset { offset, leader_epoch, .. } = assigned.stored.filter(|stored| !stored.is_committed)?;
@@ -232,8 +234,8 @@ impl KafkaConsumer {
         self.assigned.values().filter_map(position).collect()
     }
 
-    /// Returns the positions after a poll, together with the generation in which the poll returned its records. The transaction
-    /// needs the generation because a member that loses its partitions during processing must not commit under a later generation.
+    /// Returns the positions after a poll, together with the generation in which the poll returned its records. If the member loses
+    /// its partitions while processing the records, the transaction must not commit their offsets under a later generation.
     pub(in crate::client) fn consumed_offsets(&self) -> ConsumedOffsets {
         let Some(group) = &self.group else { return ConsumedOffsets::default() };
         let MemberEpoch { member, epoch } = group.joined.clone().unwrap_or_else(|| group.member_epoch());
@@ -336,7 +338,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Removes lost partitions from the commits that are waiting to be sent before a revocation.
+    /// Removes lost partitions from the pre-revocation commits that have not been sent yet.
     fn drop_lost_partitions(&mut self, cx: &mut Context<'_>) {
         let assigned = &self.assigned;
         let is_waiting_member_commit = |commit: &PendingCommit| commit.waiter == CommitWaiter::Member && !commit.is_in_flight;
@@ -360,9 +362,9 @@ impl KafkaConsumer {
         let (group_id, instance) = (group.identity.group.clone(), group.identity.instance.clone());
         let is_due = |commit: &PendingCommit| !commit.is_in_flight && !commit.is_backing_off;
         let due: Vec<CommitId> = self.commits.pending.iter().filter(|(_, commit)| is_due(commit)).map(|(id, _)| *id).collect();
-        // A classic member that left the group after starting a commit has no member ID. An empty group would treat the request as
-        // coming from a standalone consumer and accept the stale offsets, so fail the commit, as Kafka's
-        // `ConsumerCoordinator.sendOffsetCommitRequest` does.
+        // A classic member that left the group after starting a commit has no member ID. If the group is empty, the coordinator
+        // would mistake the sender for a standalone consumer and accept the stale offsets. The commit therefore fails locally, as
+        // in Kafka's `ConsumerCoordinator.sendOffsetCommitRequest`.
         let has_left = matches!(&group.member, ProtocolMember::Classic(member) if member.state == JoinState::Unjoined);
         if has_left && self.is_subscribed() {
             due.into_iter().for_each(|id| self.complete_commit(id, Some(ErrorCode::UnknownMemberId), cx));
@@ -424,8 +426,8 @@ impl KafkaConsumer {
         let backoff = self.backoff;
         let speaks_consumer_protocol = self.consumer_member().is_some();
         let Some(commit) = self.commits.pending.get_mut(&id) else { return };
-        // Under the consumer protocol, a member does not retry the commit for a deleted topic before it revokes partitions. A retry
-        // could commit the position to a recreated topic with the same name, and the group would skip that topic's first records.
+        // Under the consumer protocol, a member does not retry its pre-revocation commit if the topic was deleted. A retry could
+        // commit the position to a recreated topic with the same name, and the group would skip that topic's first records.
         let is_deleted =
             code == ErrorCode::UnknownTopicOrPartition && commit.waiter == CommitWaiter::Member && speaks_consumer_protocol;
         // STALE_MEMBER_EPOCH means that the epoch was bumped while the commit was in flight. The retry uses the new epoch, unless
@@ -439,7 +441,7 @@ impl KafkaConsumer {
         commit.is_in_flight = false;
         commit.is_backing_off = true;
         commit.failures = commit.failures.saturating_add(1);
-        // A classic member retries the commit before a rebalance at a fixed interval (`ConsumerCoordinator.onJoinPrepare`). With
+        // A classic member uses a fixed backoff to retry its pre-rebalance commit (`ConsumerCoordinator.onJoinPrepare`). With
         // exponential backoff, a late retry could succeed against a recreated topic with the same name.
         let is_even = commit.waiter == CommitWaiter::Member && !speaks_consumer_protocol;
         let wait = if is_even { self.setup.config.retry_backoff } else { backoff.after(commit.failures, Reason::Commit, cx) };
@@ -482,7 +484,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Marks a service's stored offsets as committed, and notifies the service of the result if the commit was asynchronous.
+    /// Marks a user program's stored offsets as committed, and notifies the program of the result if the commit was asynchronous.
     fn notify_commit(&mut self, commit: &PendingCommit, code: Option<ErrorCode>) {
         if self.notices.is_none() {
             return;

@@ -47,7 +47,7 @@ impl KafkaConsumer {
             }
             MembershipState::Failed => self.release_all(RemovalReason::Lost, cx),
             // The last heartbeat did not report the newly assigned partitions as owned, so the coordinator may have reassigned
-            // them. Wait for the next response before adding them.
+            // them. Wait for the next heartbeat response before adding those partitions.
             MembershipState::Reconciling if member.awaits_target => {}
             MembershipState::Reconciling => self.reconcile(cx),
             MembershipState::Unsubscribed | MembershipState::Joining | MembershipState::Acknowledging | MembershipState::Stable => {
@@ -56,8 +56,8 @@ impl KafkaConsumer {
     }
 
     /// Reconciles the current assignment with the target assignment. If partitions must be revoked, the member first commits their
-    /// offsets (when auto-commit is enabled) and revokes them, and then adds the new partitions. Partitions whose topic names are
-    /// still unknown are added later.
+    /// offsets, provided that auto-commit is enabled. The member then revokes the old partitions and adds the new partitions.
+    /// Partitions whose topic names are still unknown are added later.
     fn reconcile(&mut self, cx: &mut Context<'_>) {
         let Some(member) = self.consumer_member() else { return };
         let (target, last_commit) = (member.target.clone(), member.last_commit);
@@ -78,7 +78,8 @@ impl KafkaConsumer {
                 return;
             }
         }
-        // Mark the partitions before committing, because records polled after the commit would be consumed twice (KAFKA-16460).
+        // Mark the partitions as pending revocation before committing, because records polled after the commit would be consumed
+        // twice (KAFKA-16460).
         self.mark_pending_revocation(&to_revoke);
         if !self.may_revoke(&to_revoke) {
             return;
@@ -107,7 +108,7 @@ impl KafkaConsumer {
         }
     }
 
-    /// Sends a heartbeat if one is due or urgent.
+    /// Sends a heartbeat if the heartbeat interval has elapsed or the member needs to send one immediately.
     pub(super) fn send_consumer_heartbeat(&mut self, cx: &mut Context<'_>) {
         let timer = ClientTimer::Group(GroupTimer::Heartbeat);
         let is_backing_off = self.timers.due(&ClientTimer::Group(GroupTimer::Rejoin)).is_some();

@@ -1,9 +1,9 @@
 //! The Kafka consumer, which fetches records from its assigned partitions and returns them to the application through polls.
 //!
-//! Partitions are assigned either manually by the application or by a consumer group. For each partition, the consumer first
-//! establishes a position, from a seek, the group's committed offset or `auto.offset.reset`. The consumer then fetches records from
-//! that position into a buffer, and each poll drains the buffer and advances the position. The consumer keeps at most one Fetch
-//! request in flight per broker, covering all of that broker's partitions whose buffers are empty.
+//! Partitions are assigned either manually by the application or by a consumer group. The consumer first determines each
+//! partition's starting position from a `seek` call, the group's committed offset or `auto.offset.reset`. The consumer then fetches
+//! records from that position into a buffer, and each poll drains the buffer and advances the position. The consumer keeps at most
+//! one Fetch request in flight per broker, covering all of that broker's partitions whose buffers are empty.
 //!
 //! A leader can redirect the consumer to a follower in the consumer's rack (KIP-392). The consumer returns to the leader after
 //! `metadata.max.age.ms`, or earlier if the follower returns an error, disconnects or does not have the requested offset.
@@ -16,7 +16,7 @@
 //!
 //! Source: Kafka's `KafkaConsumer`, `ClassicKafkaConsumer` and `AsyncKafkaConsumer`; KIP-74, KIP-207, KIP-320, KIP-848, KIP-951.
 //!
-//! Kafka differs: it fetches a partition again immediately after an error, whereas the simulated consumer waits for
+//! Kafka differs: Kafka's consumer fetches a partition again immediately after an error, whereas the simulated consumer waits for
 //! `retry.backoff.ms`.
 //!
 //! This module does not model fetch sessions (KIP-227) or interceptors.
@@ -104,7 +104,7 @@ pub(super) struct KafkaConsumer {
     pub(super) answered_commits: Vec<(CommitId, Option<ErrorCode>)>,
     /// Whether the process exits once the consumer has left the group.
     ends_when_left: bool,
-    /// The notifications for the service that owns this consumer, or `None` if a scenario declares the application.
+    /// The notifications for the user program that owns this consumer, or `None` if the consumer is declared in a scenario.
     pub(super) notices: Option<Box<Notices>>,
 }
 
@@ -158,7 +158,7 @@ impl KafkaConsumer {
         Self { connections: self.connections.of_service(number), group, ..self }
     }
 
-    /// Sends the requests that are due to the group coordinator.
+    /// Sends any pending requests to the group coordinator.
     pub(super) fn send_group(&mut self, cx: &mut Context<'_>) {
         if self.group.is_none() {
             return;

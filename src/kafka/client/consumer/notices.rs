@@ -1,4 +1,4 @@
-//! Notifies a service of its consumer's assignment changes and errors.
+//! Notifies a service (a user program in the simulation) of its consumer's assignment changes and errors.
 //!
 //! The consumer calls the service's rebalance listener before it revokes partitions and waits for the listener to return. The
 //! service can therefore commit its offsets while it still owns the partitions.
@@ -66,8 +66,8 @@ impl KafkaConsumer {
         }
     }
 
-    /// Returns whether the given partitions can be revoked now, and calls a service's rebalance listener if necessary. Applications
-    /// declared in a scenario have no listener, so they never delay a revocation.
+    /// Returns whether the given partitions can be revoked now, and calls the user program's rebalance listener if necessary.
+    /// Applications declared in a scenario have no listener, so they never delay a revocation.
     pub(super) fn may_revoke(&mut self, numbers: &[u32]) -> bool {
         if numbers.is_empty() {
             return true;

@@ -95,7 +95,7 @@ impl KafkaConsumer {
                 None => {}
             }
         }
-        // Kafka differs: it moves paused partitions to the end of the queue (`FetchCollector.collectFetch`).
+        // Kafka differs: Kafka's consumer moves paused partitions to the end of the queue (`FetchCollector.collectFetch`).
         for number in skipped.into_iter().rev() {
             self.ready.push_front(number);
         }
@@ -114,8 +114,8 @@ struct TakenRecords {
     arrived: Trail,
 }
 
-/// Takes up to `max` records from a partition's buffer and advances the position. An emptied buffer is kept, because it may still
-/// need to report a corrupt batch.
+/// Takes up to `max` records from a partition's buffer and advances the position. An emptied buffer is kept, because the consumer
+/// may still need to report a corrupt batch that follows the buffered records.
 fn take_records(assigned: &mut AssignedPartition, max: usize) -> Option<TakenRecords> {
     let partition = assigned.partition.expect("a partition is fetched only after its topic is known");
     let buffer = assigned.buffer.as_mut()?;
@@ -123,7 +123,7 @@ fn take_records(assigned: &mut AssignedPartition, max: usize) -> Option<TakenRec
     let records: Vec<_> = buffer.records.drain(..count).collect();
     let bodies: Vec<_> = buffer.bodies.drain(..count.min(buffer.bodies.len())).collect();
     let last = records.last()?;
-    // The buffer can end after its last record because of control batches or compaction.
+    // The buffer's end offset can be more than one past its last record because of control batches or compaction.
     let (position, epoch) = if buffer.records.is_empty() { buffer.end } else { (last.offset.next(), last.leader_epoch) };
     let (high_watermark, arrived) = (buffer.high_watermark, buffer.arrived);
     assigned.advance(position, epoch);

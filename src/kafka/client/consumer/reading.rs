@@ -103,8 +103,8 @@ impl KafkaConsumer {
         None
     }
 
-    /// Sends a Fetch request for all fetchable partitions on a broker. The request starts after the partition that last returned
-    /// records, so that `fetch.max.bytes` cannot starve any partition.
+    /// Sends a Fetch request for all fetchable partitions on a broker. The partition order is rotated to start after the partition
+    /// that last returned records, so that `fetch.max.bytes` cannot starve any partition.
     fn fetch_from(&mut self, broker: BrokerId, cx: &mut Context<'_>) {
         let (wanted, request) = fetcher::request(&self.assigned, self.first_to_fetch, broker, &self.setup, cx.mono());
         self.fetching = self.fetching.with(broker);

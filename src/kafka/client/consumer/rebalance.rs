@@ -1,5 +1,5 @@
-//! Tracks the partitions that a group member is assigned, revokes or loses. The consumer reports each change to the application's
-//! rebalance listener.
+//! Tracks a group member's assigned, revoked and lost partitions. The consumer reports each change to the application's rebalance
+//! listener.
 //!
 //! Invariant: a poll never returns records from a partition that has been revoked or lost. If a partition is assigned again,
 //! consumption restarts at the group's committed offset, regardless of the previous position.
@@ -98,7 +98,7 @@ impl KafkaConsumer {
         }
         self.forget_listener();
         let removed = self.remove(numbers);
-        // Kafka differs: under the eager protocol, it calls the listener even if the set of partitions is empty.
+        // Kafka differs: under the eager protocol, Kafka's consumer calls the listener even if the set of partitions is empty.
         let Some(group) = self.group.as_ref().filter(|_| !removed.is_empty()) else { return };
         let (group, epoch, partitions) = (group.identity.group.clone(), group.member_epoch().epoch, Arc::new(removed));
         cx.emit(match how {

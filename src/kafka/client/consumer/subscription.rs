@@ -120,7 +120,7 @@ impl KafkaConsumer {
         self.subscription = subscription;
         cx.emit(ClientFact::Subscribed { group: id, topics: Arc::new(names) });
         match self.group.as_mut().map(|group| &mut group.member) {
-            // The coordinator may accept the new subscription, so a failed member tries to join again.
+            // The coordinator may accept the new subscription, so a member whose previous join failed tries again.
             Some(ProtocolMember::Classic(member)) if member.state == JoinState::Failed => member.join_again(),
             Some(ProtocolMember::Consumer(member))
                 if matches!(member.state, MembershipState::Unsubscribed | MembershipState::Failed) =>

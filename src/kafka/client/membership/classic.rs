@@ -85,8 +85,8 @@ pub(in crate::client) struct ClassicMembership {
     pub(in crate::client) is_heartbeat_in_flight: bool,
     /// The topics in the member's last JoinGroup request.
     joined_topics: Vec<String>,
-    /// The topics and partition counts that the group leader used for the assignment, which it keeps to detect metadata changes
-    /// (Kafka's `assignmentSnapshot`).
+    /// The topics and partition counts that the group leader used for the assignment. The leader keeps this snapshot to detect
+    /// metadata changes (Kafka's `assignmentSnapshot`).
     assigned_topics: Option<SortedMap<String, Option<u32>>>,
     /// The member's last assignment and its generation, which the sticky assignor needs.
     last_assignment: (Vec<NamedPartition>, i32),
@@ -139,7 +139,7 @@ impl ClassicMembership {
     /// Requests a rejoin if the member's subscribed topics have changed. The group leader also requests a rejoin if the partition
     /// count of an assigned topic has changed.
     pub(in crate::client) fn review(&mut self, subscribed: &[String], partitions_of: impl Fn(&str) -> Option<u32>) {
-        // Skip the comparison during a rebalance, because it is repeated when the assignment is applied.
+        // Skip the comparison during a rebalance, because the subscription is checked again when the assignment is applied.
         if self.state != JoinState::Stable {
             return;
         }
@@ -221,8 +221,8 @@ impl ClassicMembership {
         };
         let members: Vec<AssignorMember> = response.members.iter().map(member).collect();
         let assignment = match self.strategy {
-            // A static leader that rejoins after a restart skips the assignment, and the coordinator returns the current assignment
-            // in the SyncGroup response (KIP-814).
+            // A static leader that rejoins after a restart does not compute a new assignment, and the coordinator returns the
+            // current assignment in the SyncGroup response (KIP-814).
             Some(strategy) if !response.skip_assignment => assign(strategy, &members, &topics),
             Some(_) | None => Assignment::new(),
         };

@@ -22,7 +22,7 @@
 //! not list those partitions, the coordinator may treat them as revoked and assign them to another member. Both members then own
 //! the partitions until the first member is fenced on its next heartbeat.
 //!
-//! Kafka differs: its `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated member revokes its partitions,
+//! Kafka differs: Kafka's `MemberState` also has PREPARE_LEAVING and LEAVING states. The simulated member revokes its partitions,
 //! reports the revocation and leaves the group in a single step.
 
 use crate::client::consumer::commits::CommitId;
@@ -78,7 +78,7 @@ pub(in crate::client) struct ConsumerMember {
     pub(in crate::client) epoch: i32,
     pub(in crate::client) target: Vec<TopicPartition>,
     pub(in crate::client) is_heartbeat_in_flight: bool,
-    /// Whether the member reported its partitions before it owned its whole target assignment. If so, the member must wait for the
+    /// Whether the member sent a heartbeat while it owned only part of its target assignment. If so, the member must wait for the
     /// next response to learn which partitions it may still add.
     pub(in crate::client) awaits_target: bool,
     /// The commit that must complete before partitions are revoked.
@@ -136,8 +136,8 @@ impl ConsumerMember {
 
     /// Returns whether the next heartbeat should be sent without waiting for the heartbeat interval.
     pub(in crate::client) fn is_urgent(&self) -> bool {
-        // Other members are waiting for these heartbeats, because the coordinator reassigns a partition only after its revocation
-        // has been acknowledged.
+        // Other members are waiting for this member's heartbeat, because the coordinator reassigns a partition only after its
+        // revocation has been acknowledged.
         matches!(self.state, MembershipState::Joining | MembershipState::Acknowledging)
     }
 

@@ -3,14 +3,14 @@
 //! The members of a consumer group divide the partitions of their subscribed topics among themselves. Each member sends heartbeats
 //! to the group coordinator, which starts a rebalance when members join, leave or time out. In the [`classic`] protocol, all
 //! members rejoin and one of them, the group leader, computes the assignment. In the [`consumer_protocol`] (KIP-848), the
-//! coordinator computes the assignment and each member converges on it independently.
+//! coordinator computes the assignment and each member converges on its target assignment independently.
 //!
 //! This module holds the member's state and builds its requests. The files `consumer/{classic,consumer_protocol}` apply the
 //! resulting changes to the rest of the consumer.
 //!
 //! Invariant: a consumer has at most one membership request in flight.
 //!
-//! Tests: golden scripts in `tests/machines/golden/client` (`group_*`). The checks verify the invariants when
+//! Tests: golden scripts in `tests/machines/golden/client` (`group_*`). The simulator also checks the invariants when
 //! `scenarios/chaos/groups.toml` runs.
 
 pub(super) mod classic;
@@ -137,13 +137,13 @@ impl JoinedGroup {
 
 /// Generates a member ID for the consumer protocol from the consumer's name, its incarnation and a counter.
 ///
-/// Kafka differs: it uses a random UUID as the member ID.
+/// Kafka differs: Kafka's consumer uses a random UUID as the member ID.
 pub(super) fn own_member_id(name: &str, incarnation: Incarnation) -> MemberId {
     Arc::new(format!("{name}-{}.1", incarnation.0))
 }
 
-/// Returns the JoinGroup request timeout. The timeout covers the rebalance timeout, during which the other members can join, plus 5
-/// s for network delay (Kafka's `JOIN_GROUP_TIMEOUT_LAPSE`).
+/// Returns the JoinGroup request timeout. The request timeout is the rebalance timeout, which gives the other members time to join,
+/// plus 5 seconds for network delay (Kafka's `JOIN_GROUP_TIMEOUT_LAPSE`).
 pub(super) fn join_timeout(config: &ConsumerConfig) -> Duration {
     config.request_timeout.max(config.max_poll_interval.plus(Duration::from_secs(5)))
 }

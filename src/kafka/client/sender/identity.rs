@@ -63,7 +63,7 @@ impl Sender {
     pub(super) fn apply_identity(&mut self, response: InitProducerIdResponse, cx: &mut Context<'_>) {
         match (response.result, &mut self.sequences) {
             (Ok(identity), Some(sequences)) => {
-                self.id_request = ProducerIdRequest::Needed; // in case this ID runs out of epochs
+                self.id_request = ProducerIdRequest::Needed; // for when this ID's epochs are exhausted
                 sequences.set_identity(identity, &mut self.accumulator, cx);
                 self.update_all_readiness(cx);
             }

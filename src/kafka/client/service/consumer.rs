@@ -1,5 +1,5 @@
-//! A consumer that belongs to a service. Each poll by the service returns at most one record, and commits use the offsets that the
-//! service has stored.
+//! A consumer that belongs to a service (a user program in the simulation). Each poll by the service returns at most one record,
+//! and commits use the offsets that the service has stored.
 //!
 //! Between polls, heartbeats and commits continue but a rebalance makes no progress. This behavior matches librdkafka, where
 //! background threads send those requests and callbacks run only during a poll.
@@ -147,7 +147,7 @@ impl ServiceConsumer {
         self.kafka.start_poll_interval(cx);
     }
 
-    /// Serves the pending poll, commits and requests. Returns whether the consumer has closed.
+    /// Advances the pending poll and commits, and sends any requests that are due. Returns whether the consumer has closed.
     pub(super) fn make_progress(&mut self, cx: &mut Context<'_>) -> bool {
         if let Some(number) = self.poll
             && let Some(polled) = self.poll_once(cx)

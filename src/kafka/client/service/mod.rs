@@ -1,11 +1,11 @@
 //! The Kafka clients of a service. A service is a user program that runs inside the simulation and can open any number of
 //! producers, consumers and admin clients.
 //!
-//! The program itself runs in a host outside this state machine. The program's calls arrive as commands, and the replies are
-//! emitted as effects. If the process crashes, the clients, the program and any replies from the current step are lost. Each client
-//! has separate connections, so that no request waits behind another client's long poll.
+//! The program itself runs outside this state machine. The program's calls are inputs to the state machine, and the replies are its
+//! outputs. If the process crashes, the clients, the program and any replies from the current step are lost. Each client has
+//! separate connections, so that no request waits behind another client's long poll.
 //!
-//! Invariant: each call receives at most one reply, and only in the incarnation that made the call.
+//! Invariant: each call receives at most one reply, and only in the process incarnation that made the call.
 //!
 //! Tests: complete services, with and without faults, in `rdkafka/tests/services`.
 
@@ -32,7 +32,7 @@ pub struct ServiceSetup {
     pub name: String,
     /// The bootstrap brokers for the service's clients.
     pub bootstrap: Vec<BrokerId>,
-    /// The variants that select current or historical Kafka behavior.
+    /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
 }
 

@@ -1,5 +1,5 @@
-//! A producer that belongs to a service. The service receives a reply when each send completes and when each transactional call
-//! returns.
+//! A producer that belongs to a service (a user program in the simulation). The service receives a reply when each send completes
+//! and when each transactional call returns.
 
 use std::sync::Arc;
 use tribunal_model::sorted::SortedMap;

@@ -17,7 +17,7 @@ use tribunal_model::sorted::SortedMap;
 use super::AssignmentSpec;
 use tribunal_model::ids::{TopicId, TopicPartition};
 
-/// The maximum number of edges to examine for one assignment, which is more than any group of 100 members needs.
+/// The maximum number of graph edges to examine for one assignment. No group of up to 100 members reaches this limit.
 const WORK_MAX: usize = 10_000_000;
 /// The cost weight of imbalance. The weight exceeds the combined cost of all partition moves, so balance always takes priority.
 const BALANCE: i64 = 1 << 24;
@@ -32,7 +32,7 @@ pub(super) fn counts(spec: &AssignmentSpec, owned: &[Vec<TopicPartition>]) -> Ve
     flow.counts()
 }
 
-/// A member paired with one of its subscribed topics.
+/// A pair of a group member and one of its subscribed topics.
 #[derive(Clone, Copy)]
 struct MemberTopic {
     member: usize,
@@ -107,8 +107,8 @@ impl Flow {
     fn assign_free(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
         let mut order: Vec<&mut (TopicId, Vec<usize>, u32)> = topics.iter_mut().collect();
-        // Start with the topics that have the fewest subscribers, before those subscribers fill up with partitions that other
-        // members could take.
+        // Assign the topics with the fewest subscribers first. Otherwise those subscribers might already be loaded with partitions
+        // that other members could have taken.
         order.sort_by_key(|(_, pairs, _)| pairs.len());
         for (_, pairs, free) in order {
             for _ in 0..std::mem::take(free) {
@@ -201,8 +201,8 @@ impl<'a> Search<'a> {
         loop {
             let mut has_relaxed = false;
             for (index, pair) in self.flow.pairs.iter().enumerate() {
-                // Releasing a previously owned partition counts as a move and costs 1. Regaining a previously owned partition
-                // undoes a move and costs -1.
+                // Releasing a previously owned partition counts as a move and costs 1. Taking the partition back undoes that move
+                // and costs -1.
                 if pair.count > 0 {
                     has_relaxed |= self.relax(ResidualEdge::Gives(index), i64::from(pair.count <= pair.owned));
                 }

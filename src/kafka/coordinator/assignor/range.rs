@@ -6,7 +6,7 @@
 //!
 //! Source: Kafka's server-side `RangeAssignor`; KIP-848.
 //!
-//! Kafka differs: it iterates over the members in hash table order, whereas the simulator sorts them by member ID.
+//! Kafka differs: Kafka's assignor iterates over the members in hash table order, whereas the simulator sorts them by member ID.
 
 use tribunal_model::sorted::SortedSet;
 
@@ -44,7 +44,7 @@ fn assign_topic(spec: &AssignmentSpec, topic: TopicId, shared: SubscribedTopic<'
         let (Some(member), Some(share)) = (spec.members.get(index), plan.get_mut(index)) else { continue };
         let mut kept = 0;
         for owned in member.owned.iter().filter(|owned| owned.topic == topic && free.contains(&owned.partition)) {
-            // To avoid moving partitions, give the extra slots to members that already own more than the quota.
+            // To avoid moving partitions, assign the leftover partitions to members that already own more than the quota.
             if kept < quota || (kept == quota && extras > 0) {
                 kept += 1;
                 share.push(*owned);

@@ -7,8 +7,8 @@
 //!
 //! Source: Kafka's `UniformAssignor`; KIP-848.
 //!
-//! Kafka differs: for members with different subscriptions, it moves one partition at a time until the balance stops improving. The
-//! simulator also considers chains of moves, so its result is never less balanced than Kafka's.
+//! Kafka differs: for members with different subscriptions, Kafka's assignor moves one partition at a time until the balance stops
+//! improving. The simulator also considers chains of moves, so its result is never less balanced than Kafka's.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -75,7 +75,7 @@ fn assign_equally(mut owned: Vec<Vec<TopicPartition>>, mut free: Free) -> Vec<Ve
     let mut extras = total % owned.len();
     let mut has_extra = vec![false; owned.len()];
     for (share, has_extra) in owned.iter_mut().zip(&mut has_extra) {
-        // To avoid moving partitions, give the extra slots to members that already own more than the quota.
+        // To avoid moving partitions, assign the leftover partitions to members that already own more than the quota.
         if share.len() > quota && extras > 0 {
             extras -= 1;
             *has_extra = true;

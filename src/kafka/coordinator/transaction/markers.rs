@@ -19,8 +19,8 @@ use tribunal_model::time::Duration;
 
 /// The backoff before failed markers are resent.
 ///
-/// Kafka differs: it resends rejected markers immediately, which can cause hundreds of retries while the coordinator's metadata
-/// lags behind the leader's.
+/// Kafka differs: Kafka's coordinator resends rejected markers immediately, which can cause hundreds of retries while the
+/// coordinator's metadata lags behind the leader's.
 const RETRY_AFTER: Duration = Duration::from_millis(50);
 
 /// The markers that a transaction is still waiting for.

@@ -33,7 +33,7 @@
 //! | Stored records | [`records`] |
 //!
 //! Tests: state transitions in `tests/machines/units/coordinator_transaction_state.rs`; behavior recorded from Apache Kafka in
-//! `tests/runs/transactions_as_kafka.rs`. The checks verify the invariants when `scenarios/chaos/transactions.toml` runs.
+//! `tests/runs/transactions_as_kafka.rs`. The simulator also checks the invariants when `scenarios/chaos/transactions.toml` runs.
 
 mod markers;
 pub mod records;

@@ -3,7 +3,7 @@
 //!
 //! Invariant: [`decode`] is the inverse of [`encode`]. Decoding returns a [`StorageError`] for any other input and never panics.
 //!
-//! Kafka differs: it encodes the value as a generated protocol message.
+//! Kafka differs: Kafka's coordinator encodes the record value as a generated protocol message.
 //!
 //! Source: Kafka's `TransactionLog`.
 

@@ -66,7 +66,7 @@ impl Transaction {
         self.facts.producer
     }
 
-    /// Returns the state after an InitProducerId request that arrives while no transaction is open. Calls `new_id` to allocate a
+    /// Returns the new state for an InitProducerId request that arrives while no transaction is open. Calls `new_id` to allocate a
     /// producer ID if the current ID has run out of epochs.
     ///
     /// Returns PRODUCER_FENCED if the request has a stale epoch, and propagates errors from `new_id`.
@@ -102,7 +102,8 @@ impl Transaction {
         Ok(Self { facts: facts(producer.bumped()), previous_epoch, ..fresh })
     }
 
-    /// Returns whether the ID that a recovering producer presents is the current producer ID or its exhausted predecessor.
+    /// Returns whether the ID that a recovering producer presents is the current producer ID or a previous ID that ran out of
+    /// epochs.
     #[must_use]
     pub fn knows(&self, present: ProducerIdentity) -> bool {
         present.id == self.producer().id || (Some(present.id) == self.previous_id && is_exhausted(present.epoch))

@@ -43,8 +43,8 @@ impl TransactionCoordinator {
         }
     }
 
-    /// Returns the transactional IDs whose state matches `fits`, along with their shards. IDs with a pending write are left for the
-    /// next check.
+    /// Returns the transactional IDs whose state matches the predicate `fits`, along with their `__transaction_state` partitions.
+    /// IDs with a pending write are left for the next check.
     fn matching(
         &self,
         ctx: &CoordinatorContext<'_, '_>,

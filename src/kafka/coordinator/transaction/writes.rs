@@ -31,7 +31,7 @@ pub(super) struct TransactionShard {
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct TransactionEntry {
-    /// The committed state, or `None` while the first state is being written.
+    /// The committed state of the transactional ID, or `None` while its first record is being written.
     pub(super) now: Option<Transaction>,
     /// Whether a state change is being written.
     pub(super) is_changing: bool,
@@ -207,7 +207,7 @@ impl TransactionCoordinator {
                 _ => drop(shard.transactions.remove(&id)),
             }
         }
-        // If the timed-out write recorded a transaction's completion, redo the completion.
+        // If the timed-out write would have marked a transaction as complete, try to complete the transaction again.
         if reply.is_none() && next.is_some() {
             self.begin_markers(partition, &id, ctx);
         }

@@ -173,11 +173,11 @@ impl ClassicGroup {
     }
 
     /// Replaces a static member with a new process that has the same instance ID, and fences all further requests with the old
-    /// member ID (KAFKA-8500). As in Kafka, the group does not rebalance if it would still select the same assignor, even if the
-    /// subscription has changed. In that case, the new member ID is persisted immediately (KAFKA-10284).
+    /// member ID (KAFKA-8500). As in Kafka, the group does not rebalance as long as the selected assignor stays the same, even if
+    /// the subscription has changed. If there is no rebalance, the new member ID is persisted immediately (KAFKA-10284).
     ///
-    /// Kafka differs: it restores the old member ID if that write fails. The simulator keeps the new member ID and persists it with
-    /// the next assignment.
+    /// Kafka differs: Kafka's coordinator restores the old member ID if it fails to persist the new ID. The simulator keeps the new
+    /// member ID and persists it with the next assignment.
     fn replace_static_member(&mut self, old: &MemberId, joining: Joining<'_>, rules: ClassicRules<'_>, out: &mut ClassicOutcome) {
         let Joining { id, request, reply_to } = joining;
         let Some(mut member) = self.members.remove(old) else { return };
@@ -305,8 +305,8 @@ impl ClassicGroup {
             return;
         }
         self.generation += 1;
-        // Persist the empty group, so that the retention period of its offsets starts now even if the coordinator changes
-        // (KIP-211).
+        // Persist the empty group, so that the retention period of its offsets starts now and does not restart after a coordinator
+        // failover (KIP-211).
         if self.members.is_empty() {
             (self.protocol, self.leader) = (None, None);
             self.become_state(GroupState::Empty, rules, out);

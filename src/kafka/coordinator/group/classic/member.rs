@@ -93,8 +93,8 @@ impl ClassicMember {
     }
 
     pub(super) fn to_value(&self, id: &MemberId, protocol: Option<&str>) -> GroupMetadataMember {
-        // Store the selected assignor first. Kafka differs: it stores only the selected assignor, so after a failover the members
-        // support no other assignor until they rejoin.
+        // Store the selected assignor first. Kafka differs: Kafka's coordinator stores only the selected assignor, so after a
+        // failover the new coordinator does not know the members' other assignors until they rejoin.
         let mut protocols = self.protocols.clone();
         protocols.sort_by_key(|(name, _)| Some(name.as_str()) != protocol);
         GroupMetadataMember {

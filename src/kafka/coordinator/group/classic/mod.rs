@@ -15,8 +15,8 @@
 //! ```
 //!
 //! The methods of [`ClassicGroup`] collect their side effects in a [`ClassicOutcome`], which the caller applies. The group is
-//! persisted as a [`GroupMetadataValue`] together with its assignment, not during the rebalance. A rebalance that is interrupted by
-//! a coordinator failover therefore starts over.
+//! persisted as a [`GroupMetadataValue`] when its assignment is ready, and intermediate rebalance states are not persisted. A
+//! rebalance that is interrupted by a coordinator failover therefore starts over.
 //!
 //! Invariant: each member has at most one pending JoinGroup request and one pending SyncGroup request, and both receive a response.
 //! Each generation has exactly one assignment.
@@ -53,7 +53,7 @@ pub use member::{ClassicMember, GroupMetadataMember};
 #[derive(Clone, Copy, Debug)]
 pub struct ClassicRules<'a> {
     pub config: &'a BrokerConfig,
-    /// The variants that select current or historical Kafka behavior.
+    /// The flags that select between current and historical Kafka behavior.
     pub variants: Variants,
     /// The coordinator's current wall-clock time.
     pub wall: Timestamp,

@@ -59,8 +59,8 @@ impl ClassicGroup {
             out.timers.push((ClassicTimer::Session(request.member.clone()), None));
         }
         // Only the first assignment in a generation counts, so a retried SyncGroup request from the leader cannot replace the
-        // assignment being written. Kafka differs: it writes every assignment, so the next coordinator may load a different
-        // assignment from the one that the members received.
+        // assignment being written. Kafka differs: Kafka's coordinator writes every assignment, so the next coordinator may load a
+        // different assignment from the one that the members received.
         if self.leader.as_ref() != Some(&request.member) || self.has_uncommitted_assignment {
             return;
         }

@@ -2,9 +2,9 @@
 //! SyncGroup, Heartbeat and LeaveGroup requests from its own target assignment, so there is no group leader and no member waits for
 //! the others.
 //!
-//! A classic member advances toward its target assignment only by rejoining. The coordinator therefore responds to a heartbeat with
-//! REBALANCE_IN_PROGRESS if the member's epoch is behind the group epoch, if the member must revoke partitions, or if the
-//! partitions it is waiting for have been released.
+//! A classic member advances toward its target assignment only by rejoining. The coordinator triggers a rejoin by responding to a
+//! heartbeat with REBALANCE_IN_PROGRESS. A member must rejoin if its epoch is behind the group epoch, if it must revoke partitions,
+//! or if the partitions that it is waiting for have been released.
 //!
 //! Invariant: a classic member's generation equals its member epoch.
 //!
@@ -244,8 +244,9 @@ fn metadata_of(request: &JoinGroupRequest, subscription: &Subscription) -> Membe
     }
 }
 
-/// Returns the partitions that a classic member owns, in sorted order. The member's report is trusted if it is from the current
-/// generation or lists only partitions that the member holds. A stale report is treated as owning no partitions.
+/// Returns the partitions that a classic member owns, in sorted order. The coordinator trusts the member's list of owned partitions
+/// if the list is from the current generation or contains only partitions that the member holds. A member that sends any other list
+/// is assumed to own no partitions.
 fn owned_of(before: &Member, subscription: &Subscription, environment: Environment<'_>) -> Vec<TopicPartition> {
     let partitions = subscription.owned.iter();
     let supported = partitions.filter_map(|owned| environment.topics.partition(&owned.topic, owned.partition));

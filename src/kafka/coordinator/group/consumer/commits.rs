@@ -1,8 +1,9 @@
 //! Validates offset commits and offset fetches for a consumer-protocol group (KIP-848).
 //!
-//! Invariant: a commit must carry the member's current epoch, or an earlier epoch since which the member has continuously held each
-//! committed partition (KIP-1251). A member that has lost a partition without noticing therefore cannot overwrite the new owner's
-//! commits. A commit is still accepted if the member has only gained partitions, or if a heartbeat overtook the commit.
+//! Invariant: a commit must carry the member's current epoch, with one exception. An earlier epoch is accepted if the member has
+//! owned every committed partition continuously since that epoch (KIP-1251). A member that has lost a partition without noticing
+//! therefore cannot overwrite the new owner's commits. A commit is still accepted if the member has only gained partitions, or if a
+//! heartbeat overtook the commit.
 
 use super::state::ConsumerGroup;
 use tribunal_model::error::ErrorCode;

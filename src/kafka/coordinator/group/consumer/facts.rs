@@ -9,7 +9,8 @@ use crate::coordinator::assignor::Assignor;
 use tribunal_model::event::{AssignmentFacts, GroupFact, MemberFacts, MemberId};
 use tribunal_model::ids::TopicPartition;
 
-/// Builds the event for a member that has joined. A subscribed pattern is listed among the member's topics.
+/// Builds the event for a member that has joined. If the member subscribes to a regular expression, the event lists that expression
+/// along with the topic names.
 pub(super) fn joined(group: &ConsumerGroup, member: &MemberId, metadata: &MemberMetadata) -> GroupFact {
     let topics = metadata.topics.iter().chain(&metadata.pattern).cloned().collect();
     let facts =

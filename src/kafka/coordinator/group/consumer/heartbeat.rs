@@ -12,9 +12,10 @@
 //! Kafka differs: if a static member misses its join response and retries with the same member ID, Kafka returns
 //! UNRELEASED_INSTANCE_ID until the session expires. The simulator recognizes the retry and accepts it.
 //!
-//! Kafka differs: it sends a new assignment only once. If a late or duplicate heartbeat causes that response to go to an abandoned
-//! connection, the member never learns of its new partitions, which have no consumer even though the group appears stable. The
-//! simulator repeats the assignment in every response until the member reports owning exactly those partitions.
+//! Kafka differs: Kafka's coordinator sends a new assignment only once. After a late or duplicate heartbeat, the response with the
+//! assignment can go to an abandoned connection. The member then never learns of its new partitions, so they have no consumer even
+//! though the group appears stable. The simulator repeats the assignment in every response until the member reports owning exactly
+//! those partitions.
 
 use std::sync::Arc;
 
@@ -35,8 +36,9 @@ use tribunal_model::protocol::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeart
 pub type HeartbeatDecision = Decision<ConsumerGroupHeartbeatResponse>;
 
 impl ConsumerGroup {
-    /// Handles a ConsumerGroupHeartbeat request. If the group does not exist, the caller creates it with [`ConsumerGroup::new`] for
-    /// a heartbeat with epoch 0 and returns GROUP_ID_NOT_FOUND for any other epoch.
+    /// Handles a ConsumerGroupHeartbeat request. If the group does not exist and the heartbeat has epoch 0, the caller first
+    /// creates the group with [`ConsumerGroup::new`]. For any other epoch, the caller returns GROUP_ID_NOT_FOUND for a missing
+    /// group.
     ///
     /// Returns INVALID_REQUEST, UNSUPPORTED_ASSIGNOR or INVALID_REGULAR_EXPRESSION if the request is invalid. Returns
     /// GROUP_MAX_SIZE_REACHED, UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, FENCED_INSTANCE_ID or UNRELEASED_INSTANCE_ID if the member
@@ -196,7 +198,7 @@ fn check_epoch(current: &CurrentAssignment, epoch: i32, owned: Option<&[TopicPar
 }
 
 /// Merges a heartbeat, which may omit unchanged fields, into the member's metadata. Returns `None` if nothing changed. A classic
-/// member that sends this heartbeat switches to the consumer protocol.
+/// member that sends a ConsumerGroupHeartbeat request switches to the consumer protocol.
 fn updated_metadata(before: &Member, request: &ConsumerGroupHeartbeatRequest) -> Option<MemberMetadata> {
     let old = &*before.metadata;
     let has_no_changes = request.rack.is_none()

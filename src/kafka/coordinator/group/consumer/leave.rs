@@ -115,8 +115,8 @@ impl ConsumerGroup {
             return decision;
         }
         migration::downgrade_if_only_classic_are_left(self, &mut decision, migration::DowngradeCause::MemberLeft, environment);
-        // Do not bump the epoch on a downgrade, because it becomes the classic generation. If the generation did not match the
-        // members' epoch, their heartbeats would fail with ILLEGAL_GENERATION instead of REBALANCE_IN_PROGRESS.
+        // Do not bump the epoch on a downgrade, because the group epoch becomes the classic group's generation. If the generation
+        // did not match the members' epoch, their heartbeats would fail with ILLEGAL_GENERATION instead of REBALANCE_IN_PROGRESS.
         if decision.downgrade.is_some() {
             return decision;
         }

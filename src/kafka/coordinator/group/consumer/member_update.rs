@@ -39,8 +39,8 @@ pub(super) struct MemberUpdate {
     pub(super) owned: Option<Vec<TopicPartition>>,
 }
 
-/// Computes the decision for a member's request, with the member's current assignment as the result. Returns
-/// INVALID_REGULAR_EXPRESSION if the subscribed pattern is invalid.
+/// Computes the group changes for a member's request, and returns them as a `Decision` whose result is the member's current
+/// assignment. Returns INVALID_REGULAR_EXPRESSION if the subscribed pattern is invalid.
 pub(super) fn update_member(
     group: &ConsumerGroup,
     update: MemberUpdate,
@@ -54,7 +54,7 @@ pub(super) fn update_member(
     Ok(draft.reconcile(&target))
 }
 
-/// A decision that is still being built.
+/// A `Decision` under construction, which accumulates the group changes for one request.
 struct UpdateDraft<'a> {
     group: &'a ConsumerGroup,
     environment: Environment<'a>,
@@ -136,7 +136,8 @@ impl<'a> UpdateDraft<'a> {
     fn raise_epoch(&mut self) {
         let version = self.environment.topics.version();
         let is_first = self.group.epoch.epoch == 0;
-        // Most heartbeats return early, because the hash cannot change unless the metadata or a subscription has changed.
+        // Most heartbeats return early, because the topic metadata hash cannot change unless the metadata or a subscription has
+        // changed.
         if !self.has_new_subscription && !is_first && self.group.metadata_seen == Some(version) {
             return;
         }
@@ -200,7 +201,7 @@ impl<'a> UpdateDraft<'a> {
         self.epoch.epoch > self.group.target_epoch && self.group.may_assign(self.environment)
     }
 
-    /// Returns whether `replace` has already written this target assignment.
+    /// Returns whether the `replace` method has already written this target assignment for a replaced static member.
     fn inherited_target_is(&self, member: &MemberId, target: &[TopicPartition]) -> bool {
         *member == self.id
             && !self.replaced.is_empty()

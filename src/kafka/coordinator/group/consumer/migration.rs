@@ -34,7 +34,7 @@ pub(super) enum DowngradeCause {
 }
 
 impl ConsumerGroup {
-    /// Upgrades a non-empty classic group and then handles the heartbeat that is joining it. The caller must write the classic
+    /// Upgrades a non-empty classic group and then handles the joining member's heartbeat. The caller must write the classic
     /// group's tombstone before the returned records.
     ///
     /// Returns GROUP_ID_NOT_FOUND if the migration policy forbids the upgrade or the group is too large. Errors from
@@ -144,7 +144,7 @@ fn metadata_of(member: &HandoverMember) -> MemberMetadata {
     }
 }
 
-/// Extends the decision with a downgrade if only classic members will remain after it is applied.
+/// Adds a downgrade to the `Decision` if applying its records would leave only classic members in the group.
 pub(super) fn downgrade_if_only_classic_are_left<A>(
     group: &ConsumerGroup,
     decision: &mut Decision<A>,
@@ -159,7 +159,7 @@ pub(super) fn downgrade_if_only_classic_are_left<A>(
     if !is_allowed || (cause == DowngradeCause::MemberLeft && !had_classic) {
         return;
     }
-    // Apply the decision to a copy of the group to see which members will remain.
+    // Apply the pending records to a copy of the group to see which members will remain.
     let mut left = group.clone();
     decision.records.iter().for_each(|record| left.apply(record));
     let is_classic = !left.members.is_empty() && left.members.values().all(Member::is_classic);

@@ -1,6 +1,7 @@
-//! The records that store a consumer-protocol group, and the decisions that bundle those records with their side effects.
+//! The records that store a consumer-protocol group, and the [`Decision`] type, which bundles those records with their side
+//! effects.
 //!
-//! Invariant: a decision is a plain value, and the group does not change until the decision's records are appended and applied in
+//! Invariant: creating a `Decision` has no side effects, so the group does not change until the records are appended and applied in
 //! order.
 
 use std::sync::Arc;
@@ -46,7 +47,7 @@ pub struct Decision<A> {
     pub timers: Vec<TimerUpdate>,
     /// The response to send once the records are committed.
     pub answer: A,
-    /// The metadata version in which the subscribed topics were resolved, to be passed to
+    /// The metadata version against which the subscribed topics were resolved. The caller must pass this version to
     /// [`super::ConsumerGroup::note_metadata_seen`].
     pub metadata_seen: Option<u64>,
     /// The classic group that replaces this group if only classic members remain. The caller must write the classic group in the
@@ -77,19 +78,19 @@ pub enum TimerUpdate {
 }
 
 impl<A> Decision<A> {
-    /// Creates a decision that contains only a response and changes nothing.
+    /// Creates a `Decision` that contains only a response and changes nothing.
     #[must_use]
     pub fn only(answer: A) -> Self {
         Self { records: Vec::new(), facts: Vec::new(), timers: Vec::new(), answer, metadata_seen: None, downgrade: None }
     }
 
-    /// Returns whether the decision contains a new target assignment.
+    /// Returns whether this `Decision` contains a new target assignment.
     #[must_use]
     pub fn has_new_target(&self) -> bool {
         self.records.iter().any(|record| matches!(record, ConsumerRecord::TargetEpoch(Some(_))))
     }
 
-    /// Replaces the decision's response while keeping its changes.
+    /// Replaces the response in this `Decision` while keeping its group changes.
     #[must_use]
     pub fn answering<B>(self, answer: B) -> Decision<B> {
         let Self { records, facts, timers, answer: _, metadata_seen, downgrade } = self;
@@ -98,7 +99,7 @@ impl<A> Decision<A> {
 }
 
 impl<A: Into<Response>> Decision<A> {
-    /// Splits the decision into its changes and its response, so that the caller can apply the changes first.
+    /// Splits this `Decision` into its group changes and its response, so that the caller can apply the changes first.
     #[must_use]
     pub fn split(self) -> (Decision<()>, Response) {
         let Self { records, facts, timers, answer, metadata_seen, downgrade } = self;

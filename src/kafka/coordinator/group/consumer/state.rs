@@ -1,7 +1,8 @@
 //! The state of a consumer-protocol group (KIP-848), which consists of its members, its epochs and its target assignment.
 //!
 //! Invariant: `apply` depends only on the record, so replaying the log rebuilds the same group. The fields `metadata_seen`,
-//! `assigned_at` and `reported` are not persisted, because they only serve to avoid work or to repeat an assignment in a response.
+//! `assigned_at` and `reported` are not persisted, because they are used only to skip redundant work or to repeat an assignment in
+//! a response.
 //!
 //! Invariant: a member epoch never exceeds the target epoch, which never exceeds the group epoch. At most one member holds each
 //! partition.
@@ -135,8 +136,8 @@ impl ConsumerGroup {
 
     /// Records the time at which a target assignment was computed.
     ///
-    /// Kafka differs: it persists this time, so the assignment interval survives a coordinator failover. In the simulator, a
-    /// failover resets the interval.
+    /// Kafka differs: Kafka's coordinator persists the time of the last assignment, so the assignment interval survives a
+    /// coordinator failover. In the simulator, a failover resets the interval.
     pub fn note_assigned(&mut self, at: Instant) {
         self.assigned_at = Some(at);
     }

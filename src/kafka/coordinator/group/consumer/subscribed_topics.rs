@@ -3,9 +3,9 @@
 //! Invariant: the hash changes when a subscribed topic is created, deleted, recreated or given more partitions. A changed hash
 //! bumps the group epoch and triggers a new target assignment.
 //!
-//! Kafka differs: it resolves patterns on a separate thread at most every ten seconds and persists the result. The simulator
-//! resolves patterns in the first heartbeat after a metadata change and persists only the hash. The simulator's hash does not
-//! include racks.
+//! Kafka differs: Kafka's coordinator resolves regular expression subscriptions on a separate thread at most every ten seconds and
+//! persists the result. The simulator resolves patterns in the first heartbeat after a metadata change and persists only the topic
+//! metadata hash. The simulator's hash does not include racks.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
