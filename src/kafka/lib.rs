@@ -37,7 +37,8 @@ pub mod node;
 pub mod raft;
 pub mod replica;
 
-/// The source files that contain the functions that students implement in `tribunal learn`, keyed by their path in this crate.
+/// The source files for the `tribunal learn` exercises, keyed by their path in this crate. These files contain the functions that
+/// students implement.
 pub const SOURCES: &[(&str, &str)] = &[
     ("client/assignor/mod.rs", include_str!("client/assignor/mod.rs")),
     ("client/assignor/round_robin.rs", include_str!("client/assignor/round_robin.rs")),

@@ -1,12 +1,13 @@
 //! A server process, which runs a broker, a controller or both (`process.roles=broker,controller`).
 //!
 //! A node's roles follow from its process ID and the list of quorum voters: a broker that is listed as a voter also runs a
-//! controller. Such a combined node routes each request by the purpose of its connection. Quorum traffic and requests from brokers
-//! to the controller go to the controller, and all other requests go to the broker. The two roles share one disk, on which the
-//! controller has separate files, and they always stop or crash together. The broker in a combined node does not fetch metadata,
-//! because the controller passes committed metadata to it directly.
+//! controller. Such a combined node routes each request according to the type of connection on which it arrives. Quorum traffic and
+//! requests from brokers to the controller go to the controller, and all other requests go to the broker. The two roles share one
+//! disk, on which the controller has separate files, and they always stop or crash together. The broker in a combined node does not
+//! fetch metadata, because the controller passes committed metadata to it directly.
 //!
-//! Invariant: apart from its configuration and state machines, a node stores only how much metadata it has passed to the broker.
+//! Invariant: apart from its configuration and state machines, a node only keeps track of which metadata it has passed to the
+//! broker.
 //!
 //! Source: Kafka's `KafkaRaftServer` and `SharedServer`.
 
@@ -34,7 +35,7 @@ pub struct NodeSetup {
     pub config: BrokerConfig,
     /// The default topic configuration.
     pub topic_defaults: TopicConfig,
-    /// The variants that select historical Kafka behavior.
+    /// The variants, which are switches that select the behavior of older Kafka versions.
     pub variants: Variants,
 }
 
@@ -70,7 +71,7 @@ impl Node {
         Self::with_rules(setup, Rules::default())
     }
 
-    /// Like [`Node::new`], but uses custom replication rules.
+    /// Like [`Node::new`], but replaces the default replication functions with `rules`.
     #[must_use]
     pub fn with_rules(setup: Arc<NodeSetup>, rules: Rules) -> Self {
         let is_voter = setup.controllers.contains(&setup.process);
@@ -156,7 +157,7 @@ impl NodeSetup {
 
 impl Machine for Node {
     fn step(&mut self, input: Input, cx: &mut Context<'_>) {
-        // Every disk is formatted at the first startup. On later startups, only a replaced disk is empty
+        // Every disk is formatted at the first startup. On later startups, a disk is empty only if it has been replaced
         // (`KafkaRaftServer.initializeLogDirs`).
         let is_first_life = cx.incarnation() <= Incarnation(1);
         let is_refused = !self.setup.variants.formats_disks.is_on() && !is_first_life;

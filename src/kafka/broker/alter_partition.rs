@@ -3,8 +3,8 @@
 //! A leader cannot change the ISR by itself, so it proposes each change to the controller. The broker collects the proposals of all
 //! its partitions, keeps at most one request in flight, and resends each proposal until the controller responds.
 //!
-//! Invariant: a proposal is resent only for as long as its partition is waiting for the response. Each partition has at most one
-//! queued proposal.
+//! Invariant: the broker resends an ISR proposal only while the partition's leader is still waiting for the outcome. Each partition
+//! has at most one queued proposal.
 //!
 //! Source: KIP-497, KIP-903; Kafka's `DefaultAlterPartitionManager`.
 
@@ -148,8 +148,8 @@ impl Broker {
         }
     }
 
-    /// Sends all queued proposals unless a request is in flight. Discards the proposals that their partitions are no longer waiting
-    /// for.
+    /// Sends all queued ISR proposals unless a request is in flight. Discards any proposal that is no longer pending for its
+    /// partition.
     fn send_proposals(&mut self, cx: &mut Context<'_>) {
         if self.alter_partitions.in_flight.is_some() {
             return;

@@ -1,8 +1,8 @@
 //! Creates topics automatically when clients first need them.
 //!
-//! The broker asks the controller to create `__consumer_offsets` for the first consumer group, and `__transaction_state` for the
-//! first transactional producer. Any other topic is created for the first Metadata request that names it, provided that the client
-//! sets `allow.auto.create.topics` and the broker sets `auto.create.topics.enable`.
+//! The broker asks the controller to create `__consumer_offsets` when the first consumer group needs it, and `__transaction_state`
+//! when the first transactional producer needs it. Any other topic is created when a Metadata request first names it, provided that
+//! the client sets `allow.auto.create.topics` and the broker sets `auto.create.topics.enable`.
 //!
 //! The client receives UNKNOWN_TOPIC_OR_PARTITION and retries, and it never sees the controller's response. If the topic cannot be
 //! created, for example because its replication factor exceeds the number of brokers, the client keeps retrying until it times out.
@@ -15,8 +15,8 @@
 //! Kafka differs: if the connection is lost, Kafka retries the request for one minute. This broker drops the request, and the next
 //! client request triggers another attempt.
 //!
-//! Not modeled: topic creation quotas, and the special configuration of `__share_group_state`, which is created like any other
-//! topic.
+//! Not modeled: topic creation quotas, and the special configuration of `__share_group_state`. The simulator creates
+//! `__share_group_state` like any other topic.
 
 use super::Broker;
 use tribunal_model::context::Context;

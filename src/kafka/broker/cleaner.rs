@@ -1,19 +1,19 @@
 //! A broker's log cleaner, which compacts one log at a time, starting with the dirtiest log.
 //!
-//! The cleaner splits its work into small steps and runs each in a separate call to the broker's `step` method, so that the broker
-//! can handle requests in between.
+//! The cleaner splits its work into small steps so that the broker can handle requests in between. Each cleaner step runs in a
+//! separate call to the broker's `step` method.
 //!
 //! ```text
 //!   search ──► found the dirtiest log that needs cleaning ──► clean it step by step ──► search again immediately
 //!     └── nothing to clean: wait `log.cleaner.backoff.ms` ──► search
 //! ```
 //!
-//! The cleaner also applies retention to compacted logs, after each cleaning and after each search that finds nothing. This covers
-//! the `compact,delete` policy and segments below the log start offset.
+//! The cleaner also applies retention to compacted logs, both after each cleaning pass and whenever it finds no log to clean. For a
+//! compacted log, retention enforces the `compact,delete` policy and deletes the segments below the log start offset.
 //!
 //! If a log cannot be cleaned, both compaction and retention skip that log until the process restarts. If the cleaner is disabled
-//! (`log.cleaner.enable`), nothing is deleted from compacted logs. With `cleaner-partial-map = off`, an uncleanable log stops the
-//! cleaner for all logs on the broker, as it did before KAFKA-3587.
+//! (`log.cleaner.enable = false`), nothing is deleted from compacted logs. With `cleaner-partial-map = off`, an uncleanable log
+//! stops the cleaner for all logs on the broker, as it did before KAFKA-3587.
 //!
 //! Invariant: only one log is cleaned at a time, and retention does not delete from the log that is being cleaned.
 //!
@@ -51,7 +51,7 @@ pub(super) enum CleanerTurn {
     Idle,
     /// The cleaner found a log to clean, and the first step is due immediately.
     Began,
-    /// The cleaner performed a step, which may have removed segments. The next step is due immediately.
+    /// The cleaner performed a step, which may have removed segments. The next cleaner step is due immediately.
     Cleaned,
 }
 

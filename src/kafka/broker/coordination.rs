@@ -3,7 +3,8 @@
 //! Each group ID hashes to a partition of `__consumer_offsets`, and each transactional ID hashes to a partition of
 //! `__transaction_state`. The leader of that partition is the coordinator for the ID.
 //!
-//! Invariant: records that a coordinator appends are replicated and complete delayed requests just like any other records.
+//! Invariant: records that a coordinator appends are treated like any other records, so they are replicated and can cause delayed
+//! requests to complete.
 //!
 //! Source: Kafka's `KafkaApis.handleFindCoordinator`.
 
@@ -66,8 +67,8 @@ impl Broker {
         self.coordinate(cx, |_, transactions, ctx| work(transactions, ctx));
     }
 
-    /// Gives a coordinator access to this broker for one call, and then completes the requests that were waiting for the appended
-    /// records.
+    /// Gives a coordinator access to this broker for the duration of one call. Afterward, completes the delayed requests that were
+    /// waiting for the records that the coordinator appended.
     fn coordinate(
         &mut self,
         cx: &mut Context<'_>,
@@ -90,7 +91,8 @@ impl Broker {
         };
         work(&mut self.groups.coordinator, &mut self.transactions.coordinator, &mut ctx);
         let (appended, markers) = (std::mem::take(&mut ctx.appended), std::mem::take(&mut ctx.markers));
-        // Complete delayed requests only after the call, because that needs the whole broker, which the coordinator had borrowed.
+        // Completing delayed requests needs access to the whole broker, so it must wait until the coordinator has released its
+        // borrow.
         for (partition, appended) in appended {
             self.upkeep.flush_rolled_soon(partition, &self.core, cx);
             self.release_appended(partition, appended.event, cx);

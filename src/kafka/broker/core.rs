@@ -1,7 +1,8 @@
 //! The state that all components of a broker share: the configuration, the metadata image and the local replicas.
 //!
 //! Each component of a [`Broker`](super::Broker), such as `Lifecycle`, `Forwarding` or `Cleaner`, owns its state. A component's
-//! methods take the shared core as an argument and return any action that requires the whole broker.
+//! methods take the shared `BrokerCore` as an argument. If an action needs access to the whole broker, the method returns that
+//! action for the caller to perform.
 
 use std::sync::Arc;
 

@@ -53,8 +53,8 @@ impl Broker {
     }
 }
 
-/// Completes each partition whose deletion has finished or that this broker no longer leads. Returns `true` if no partition is
-/// still pending.
+/// Completes the request for each partition in which the deletion has finished or of which this broker is no longer the leader.
+/// Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
     parked: &mut ParkedDelete,
     partitions: &Partitions,

@@ -5,8 +5,8 @@
 //!
 //! Source: KIP-133, KIP-226; Kafka's `ConfigHelper`.
 //!
-//! Not modeled: keys that have no effect in the simulator (unless they were set dynamically), documentation strings and sensitive
-//! values.
+//! Not modeled: documentation strings and sensitive values. Configuration keys that have no effect in the simulator are returned
+//! only if they were set dynamically.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -47,7 +47,7 @@ impl Broker {
             let source = if is_own { ConfigSource::Topic } else { source_of(&value, key, server_names, &dynamic) };
             DescribedConfig { key: key.name.to_owned(), value, source }
         });
-        // Keys that have no effect in the simulator are stored and returned unchanged.
+        // Configuration keys that have no effect in the simulator are stored and returned unchanged.
         let others = topic.config.iter().filter(|(own, _)| TopicConfig::KEYS.iter().all(|key| key.name != own));
         let others =
             others.map(|(key, value)| DescribedConfig { key: key.clone(), value: value.clone(), source: ConfigSource::Topic });
@@ -78,8 +78,8 @@ impl Broker {
     }
 }
 
-/// Returns the highest-priority source that sets the key. If no dynamic source sets the key and the value is not a profile's
-/// default, the source is the static configuration.
+/// Returns the highest-priority source that sets the configuration key. If no dynamic source sets the key and its value differs
+/// from the defaults of both the `kafka` and `fast` profiles, returns the static configuration as the source.
 fn source_of(value: &str, key: &Key, names: impl Iterator<Item = &'static str>, dynamic: &Dynamic<'_>) -> ConfigSource {
     let set = names.filter_map(|name| dynamic.get(name)).map(|(_, source)| *source).min();
     let is_default = value == key.kafka || value == key.fast;

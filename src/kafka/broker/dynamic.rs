@@ -8,8 +8,9 @@
 //!
 //! Source: KIP-226, KIP-584; Kafka's `DynamicBrokerConfig`, `TopicConfigHandler`.
 //!
-//! Kafka differs: Kafka can change only some keys while a broker is running, whereas this broker applies every key that the
-//! controller has accepted. The exception is the metadata log observer, which keeps its initial timeouts.
+//! Kafka differs: Kafka can change only some settings while a broker is running, whereas this broker applies every configuration
+//! change that the controller has accepted. However, the `Observer` that fetches the metadata log keeps the timeouts that it
+//! started with.
 
 use std::sync::Arc;
 

@@ -5,9 +5,9 @@
 //! elapsed. The broker responds immediately if there is an error, if the logs have diverged, or if it redirects a consumer to a
 //! follower in the consumer's rack (KIP-392).
 //!
-//! Invariant: a fetch counts as an acknowledgment only once, when it arrives, and not again when a delayed response is sent. An
-//! immediate response carries the high watermark from *before* the acknowledgment, so a follower sees the effect of its own
-//! progress one fetch later.
+//! Invariant: a follower's fetch counts as an acknowledgment when it arrives, and is not counted again when a delayed response is
+//! sent. An immediate response carries the high watermark from *before* the acknowledgment, so a follower sees the effect of its
+//! own progress one fetch later.
 //!
 //! Source: KIP-74, KIP-320, KIP-392, KIP-595, KIP-903; Kafka's `ReplicaManager.fetchMessages`, `DelayedFetch`.
 
@@ -124,8 +124,8 @@ impl Broker {
             replica.read(item, reader, max_bytes, cx)?
         };
         let is_too_large = found.batches.first().is_some_and(|first| first.len() as u64 > u64::from(max_bytes));
-        // Only the first batch in the whole response may exceed the limits. An oversized batch in a later partition must wait for a
-        // request that lists the partition first (KIP-74).
+        // Only the first batch in the whole response may exceed the limits. An oversized batch in a later partition is not returned
+        // until a request lists that partition first (KIP-74).
         if is_too_large && !budget.may_exceed {
             found.batches.clear();
         }

@@ -1,8 +1,8 @@
 //! The broker lifecycle: registration, heartbeats and controlled shutdown.
 //!
 //! At startup, a broker registers with the controller and receives a broker epoch. The broker is initially fenced, so it cannot be
-//! elected leader. After catching up with the metadata log, the broker takes its leader and follower roles and asks to be unfenced.
-//! From then on, regular heartbeats keep the broker's session alive.
+//! elected leader. After catching up with the metadata log, the broker becomes the leader or a follower of each assigned partition
+//! and asks to be unfenced. From then on, regular heartbeats keep the broker's session alive.
 //!
 //! A broker starts replicating from leaders as soon as it has read the metadata, even if it is not registered yet. If registration
 //! does not succeed within `initial.broker.registration.timeout.ms`, the process exits.
@@ -30,8 +30,8 @@ use tribunal_model::time::{Duration, Instant, Trail};
 /// The heartbeat interval while the broker is catching up. Kafka also hard-codes this value.
 const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The timeout for a controlled shutdown, in heartbeat intervals. Kafka uses a fixed timeout of 5 minutes, which equals 150 of its
-/// default 2-second intervals.
+/// The timeout for a controlled shutdown, in heartbeat intervals. Kafka uses a fixed timeout of 5 minutes, which is 150 times the
+/// default heartbeat interval of 2 seconds.
 const SHUTDOWN_INTERVALS: u64 = 150;
 
 /// The lifecycle state of a broker, modeled on Kafka's `BrokerState`.
@@ -41,11 +41,12 @@ pub enum LifecycleState {
     Starting,
     /// The broker is registered but has not yet read the metadata log up to its own registration.
     CatchingUp,
-    /// The broker has taken its roles and is asking to be unfenced.
+    /// The broker has become the leader or a follower of each assigned partition and is asking to be unfenced.
     Recovered,
     /// The broker has been unfenced at least once since it started.
     Running,
-    /// The broker is in controlled shutdown and keeps leading until the controller has moved its leaderships.
+    /// The broker is in controlled shutdown and remains the leader of its partitions until the controller has moved the leadership
+    /// to other brokers.
     ShuttingDown,
 }
 
@@ -73,7 +74,8 @@ pub struct Lifecycle {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum LifecycleStep {
     None,
-    /// The broker has caught up, so it must take its roles and then ask to be unfenced.
+    /// The broker has caught up with the metadata log, so it must become the leader or a follower of each assigned partition and
+    /// then ask to be unfenced.
     TakeRoles,
     /// The broker must close its logs and exit.
     ShutDown,
@@ -115,16 +117,16 @@ impl Lifecycle {
         self.follows || self.is_caught_up()
     }
 
-    /// Allows the broker to follow leaders once it has reached the end of the metadata log. Returns `true` only for the call that
-    /// makes this transition.
+    /// Allows the broker to start replicating from partition leaders once it has reached the end of the metadata log. Returns
+    /// `true` only on the call that first allows replication.
     pub(super) fn begin_following(&mut self, is_up_to_date: bool) -> bool {
         let begins = is_up_to_date && !self.may_follow();
         self.follows |= is_up_to_date;
         begins
     }
 
-    /// Returns the next heartbeat deadline if the broker is running. A running broker's heartbeats do not depend on the disk,
-    /// whereas heartbeats in the other states do.
+    /// Returns the next heartbeat deadline if the broker is running. Heartbeats are independent of the disk only in the `Running`
+    /// state.
     pub(super) fn next_heartbeat(&self) -> Option<Instant> {
         if self.state == LifecycleState::Running { self.next_deadline() } else { None }
     }
@@ -148,10 +150,10 @@ impl Lifecycle {
         self.send(core, cx);
     }
 
-    /// Starts a shutdown. A running broker first asks the controller to move its leaderships to other brokers.
+    /// Starts a shutdown. A running broker first asks the controller to move the leadership of its partitions to other brokers.
     pub(super) fn begin_shutdown(&mut self, core: &BrokerCore, cx: &mut Context<'_>) -> LifecycleStep {
         match self.state {
-            // A broker that has never been unfenced has no leaderships for the controller to move.
+            // A broker that has never been unfenced leads no partitions, so the controller has no leadership to move.
             LifecycleState::Starting | LifecycleState::CatchingUp | LifecycleState::Recovered => return LifecycleStep::ShutDown,
             LifecycleState::ShuttingDown => {}
             LifecycleState::Running => {
@@ -255,8 +257,8 @@ impl Lifecycle {
         match self.state {
             LifecycleState::CatchingUp if answer.is_caught_up => {
                 self.state = LifecycleState::Recovered;
-                // Take the roles before asking to be unfenced, because an unfenced broker can be elected immediately and must be
-                // ready to serve.
+                // Apply the leader and follower roles before asking to be unfenced, because an unfenced broker can be elected
+                // immediately and must be ready to serve requests.
                 return LifecycleStep::TakeRoles;
             }
             LifecycleState::CatchingUp => self.send_after(CATCH_UP_INTERVAL, cx),
@@ -279,8 +281,8 @@ impl Lifecycle {
         LifecycleStep::None
     }
 
-    /// Sends a registration or a heartbeat, depending on the state. If the active controller is unknown, defers the request until
-    /// it is known.
+    /// Sends a registration or a heartbeat, depending on the state. Defers the request until the broker knows which controller is
+    /// active.
     pub(super) fn send(&mut self, core: &BrokerCore, cx: &mut Context<'_>) {
         let Some(server) = core.metadata.leader() else {
             self.next = NextRequest::SeekController;
@@ -302,8 +304,8 @@ impl Lifecycle {
             None => BrokerRegistrationRequest {
                 broker,
                 incarnation: cx.incarnation(),
-                // The previous epoch proves that the broker shut down cleanly and lost no records, so it can remain an eligible
-                // leader replica (KIP-966).
+                // The previous broker epoch proves that the broker shut down cleanly and lost no records, so it can remain an
+                // eligible leader replica (KIP-966).
                 previous_broker_epoch: self.previous_epoch,
                 rack: core.setup.config.broker_rack.clone(),
             }

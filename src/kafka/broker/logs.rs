@@ -7,13 +7,14 @@
 //! directory until the next restart, and every replica in the directory goes offline. The process exits if all directories have
 //! failed, or if the first directory fails, because that directory holds the metadata log.
 //!
-//! Invariant: a replica is offline if and only if its directory has failed, its log was rejected, or no directory was available to
-//! create its log. A failed directory stays failed until the next restart.
+//! Invariant: a replica is offline if and only if its directory has failed, its log was rejected as inconsistent at startup, or no
+//! directory was available to create its log. A failed directory stays failed until the next restart.
 //!
 //! Source: Kafka's `LogManager`, `LogDirFailureChannel`, `ReplicaManager.handleLogDirFailure`, `CleanShutdownFileHandler`.
 //!
 //! Kafka differs: Kafka loads the topic configurations before the logs, and writes its checkpoints even if they have not changed.
-//! Kafka also does not flush the directory after deleting the clean shutdown marker, so a power failure can restore the marker.
+//! Kafka also does not flush the directory after deleting the clean shutdown marker, so the marker can reappear after a power
+//! failure.
 //!
 //! Not modeled: moving replicas between directories, and broker directory IDs (KIP-858). Heartbeats list the offline replicas
 //! instead of directory IDs.
@@ -93,7 +94,8 @@ impl Checkpoint {
 }
 
 impl Logs {
-    /// Returns the broker epoch of the previous incarnation if every directory had its clean shutdown marker (KIP-966).
+    /// Returns the broker epoch of the previous incarnation if every log directory contained a clean shutdown marker at startup
+    /// (KIP-966).
     #[must_use]
     pub fn previous_epoch(&self) -> Option<BrokerEpoch> {
         self.previous_epoch
@@ -162,8 +164,8 @@ impl BrokerCore {
         self.write_checkpoint(Checkpoint::RecoveryPoints, cx);
         let epoch = |mark: &Option<Bytes>| mark.as_deref().and_then(|mark| std::str::from_utf8(mark).ok()?.parse().ok());
         let first = marks.first().and_then(epoch);
-        // Any directory without a marker may have lost records, so the broker must report an unclean shutdown to the controller
-        // (`LogManager.readBrokerEpochFromCleanShutdownFiles`).
+        // Any log directory without a clean shutdown marker may have lost records, so the broker must report an unclean shutdown to
+        // the controller (`LogManager.readBrokerEpochFromCleanShutdownFiles`).
         let all_agree = marks.len() == usize::from(count) && marks.iter().all(|mark| epoch(mark) == first);
         self.logs.previous_epoch = first.filter(|_| all_agree).map(BrokerEpoch);
     }
@@ -216,7 +218,8 @@ impl BrokerCore {
         Ok(())
     }
 
-    /// Reads and deletes the clean shutdown marker. The marker is valid for only one startup, because this incarnation may crash.
+    /// Reads and deletes the clean shutdown marker. The marker is valid for only one startup, because the broker may crash before
+    /// its next clean shutdown.
     fn remove_clean_marker(&self, root: Folder, cx: &mut Context<'_>) -> Result<Option<Bytes>, StorageError> {
         let file = root.file(FileName::CleanShutdown);
         let Some(length) = cx.len(file) else { return Ok(None) };
@@ -249,7 +252,8 @@ impl BrokerCore {
         }
     }
 
-    /// Creates the log of a partition if it does not exist. Returns `false` if the replica is offline and cannot take a role.
+    /// Creates the log of a partition if it does not exist. Returns `false` if the replica is offline and cannot become a leader or
+    /// a follower.
     pub(super) fn ensure_log(&mut self, partition: TopicPartition, image: &MetadataImage, cx: &mut Context<'_>) -> bool {
         let topic = image.topic(partition.topic).expect("a topic's metadata record precedes those of its partitions");
         if let Some(replica) = self.partitions.get_mut(partition) {
@@ -386,8 +390,8 @@ impl Broker {
         self.lifecycle.send_soon(cx);
     }
 
-    /// Flushes all logs and writes the clean shutdown marker, which contains the broker epoch (KIP-966). A directory that fails
-    /// during the shutdown gets no marker.
+    /// Flushes all logs and writes the clean shutdown marker, which contains the broker epoch (KIP-966). No marker is written to a
+    /// log directory that fails during the shutdown.
     pub(super) fn close_logs(&mut self, cx: &mut Context<'_>) {
         let epoch = self.lifecycle.epoch();
         let all: Vec<_> = self.core.partitions.iter().filter(|replica| !replica.is_offline()).map(Partition::partition).collect();
@@ -401,7 +405,7 @@ impl Broker {
         for which in [Checkpoint::RecoveryPoints, Checkpoint::LogStarts, Checkpoint::HighWatermarks] {
             self.core.write_checkpoint(which, cx);
         }
-        // Handle failures first, because a directory that failed during the flush must not get a marker.
+        // Handle disk failures first, because a log directory that failed during the flush must not get a clean shutdown marker.
         self.handle_disk_failures(cx);
         let content = Bytes::from(epoch.map_or(String::new(), |epoch| epoch.0.to_string()));
         for directory in self.core.logs.live() {

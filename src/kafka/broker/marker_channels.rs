@@ -4,7 +4,8 @@
 //! broker, and later requests wait until that request completes or exceeds `request.timeout.ms`. An unresponsive leader therefore
 //! delays every transaction that wrote to its partitions.
 //!
-//! Invariant: the coordinator is notified exactly once for each marker, either of the response or of the loss of the request.
+//! Invariant: for each marker, the coordinator is notified exactly once, either that the leader responded or that the request was
+//! lost.
 //!
 //! Source: Kafka's `TransactionMarkerChannelManager.generateRequests`, `InterBrokerSendThread`.
 
@@ -23,7 +24,7 @@ use tribunal_model::time::{Duration, Instant, Trail};
 /// The simulated wake-up latency of the sender thread. Markers that are queued during this time share a request.
 const WAKE_UP: Duration = Duration(100);
 
-/// The markers of one request, together with the trail of events that caused the request.
+/// The transaction markers of one request, together with the `Trail` that records the cause of the request.
 type Batch = (Trail, Vec<MarkerToSend>);
 
 #[derive(Clone, Debug, Default)]
@@ -58,8 +59,8 @@ impl MarkerChannels {
     fn generate_requests(&mut self, trail: Trail) {
         for channel in self.by_leader.values_mut().filter(|channel| !channel.queued.is_empty()) {
             let mut markers = std::mem::take(&mut channel.queued);
-            // Sort by `__transaction_state` partition, because Kafka has one queue for each of those partitions. The order
-            // determines which marker is last in the request.
+            // Sort by `__transaction_state` partition, because Kafka has one queue for each of those partitions. This sort order
+            // determines which transaction marker comes last in the WriteTxnMarkers request.
             markers.sort_by_key(|marker| marker.shard);
             channel.unsent.push_back((trail, markers));
         }

@@ -28,7 +28,7 @@
 //! * `coordination` handles FindCoordinator requests. [`groups`] and `transactions` host the two coordinators.
 //! * `verification` checks whether a batch may start a transaction, and `peers` sends those checks to other brokers.
 //! * `auto_topics` creates topics automatically, and `producer_ids` assigns IDs to idempotent producers.
-//! * [`lifecycle`] handles registration and heartbeats, and `shutdown` completes a clean shutdown.
+//! * [`lifecycle`] handles registration and heartbeats, and the `shutdown` module performs the final step of a clean shutdown.
 //! * `source` receives and applies metadata. [`roles`] updates the local replicas, and `dynamic` updates the configuration.
 //! * [`logs`] manages the log directories and their checkpoints.
 //! * [`replicator`] fetches from leaders, and [`alter_partition`] sends ISR proposals to the controller.
@@ -103,9 +103,9 @@ pub struct BrokerSetup {
     pub controllers: Vec<ProcessId>,
     pub config: BrokerConfig,
     pub topic_defaults: TopicConfig,
-    /// The variants that select historical Kafka behavior.
+    /// The variants, which are switches that select the behavior of older Kafka versions.
     pub variants: Variants,
-    /// The replication rules that an experiment can replace.
+    /// The replication functions that users can replace with their own implementations.
     pub rules: Rules,
 }
 
@@ -276,7 +276,7 @@ impl Broker {
             self.follow_metadata(cx);
         }
         self.create_waiting_logs(cx);
-        // Metadata was applied first, so the remaining timers see the latest roles.
+        // New metadata has already been applied, so the remaining timers see each replica's current leader or follower role.
         self.release_expired(cx);
         self.handle_heartbeat_deadline(cx);
         self.handle_replication_deadline(cx);
@@ -325,7 +325,8 @@ impl Machine for Broker {
             self.transactions.next_deadline(),
             self.new_partitions.next_deadline(),
         ];
-        // This method runs after every step, so compare plain numbers instead of options to avoid branches.
+        // This method runs after every call to `step`, so it avoids branches by comparing plain integers instead of `Option`
+        // values.
         let never = Instant(u64::MAX);
         Some(deadlines.into_iter().fold(never, |first, at| first.min(at.unwrap_or(never)))).filter(|first| *first != never)
     }

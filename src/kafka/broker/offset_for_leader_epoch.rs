@@ -41,8 +41,8 @@ impl Broker {
 
     fn look_up_epoch(&self, item: &OffsetForLeaderPartition) -> Result<Option<DivergingEpoch>, ErrorCode> {
         let replica = self.core.partitions.get(item.partition).ok_or_else(|| self.absence(item.partition))?;
-        // Only the leader of the epoch that the client expects may respond, because another replica's log may contain different
-        // epochs (KIP-320).
+        // Respond only if this replica is the leader in the epoch that the client expects, because another replica's log may
+        // contain different epochs (KIP-320).
         replica.leading(item.current_leader_epoch)?;
         Ok(replica.end_of_epoch(item.leader_epoch))
     }

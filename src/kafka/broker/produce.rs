@@ -115,8 +115,8 @@ impl Broker {
     }
 }
 
-/// Completes each partition whose records are committed or that this broker no longer leads. Returns `true` if no partition is
-/// still pending.
+/// Completes the request for each partition in which the records are committed or of which this broker is no longer the leader.
+/// Returns `true` if no partition is still pending.
 pub(super) fn try_complete(
     parked: &mut ParkedProduce,
     partitions: &Partitions,

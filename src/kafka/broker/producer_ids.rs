@@ -32,7 +32,7 @@ impl Broker {
         cx.reply(reply_to, InitProducerIdResponse { result }.into());
     }
 
-    /// Requests the next block if the current block is exhausted.
+    /// Requests the next block of producer IDs if the current block is exhausted.
     pub(super) fn refill_producer_ids(&mut self, cx: &mut Context<'_>) {
         if self.producer_ids.free.is_used_up() {
             self.request_producer_ids(cx);
@@ -53,7 +53,7 @@ impl Broker {
     }
 
     pub(super) fn handle_producer_ids_answer(&mut self, correlation: CorrelationId, answer: AllocateProducerIdsResponse) {
-        // Ignore the block from an older request, because `free` may already hold a newer block.
+        // Ignore a block of producer IDs that answers an older request, because `free` may already hold a newer block.
         if self.producer_ids.in_flight.take_if(|(sent, _)| *sent == correlation).is_none() {
             return;
         }

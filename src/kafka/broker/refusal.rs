@@ -11,8 +11,8 @@ use tribunal_model::ids::TopicPartition;
 use tribunal_model::protocol::LeaderIdAndEpoch;
 
 impl Broker {
-    /// Returns the error for a partition that has no local replica, because its log is unreadable, it is assigned to other brokers,
-    /// or it does not exist.
+    /// Returns the error code for a partition that has no local replica. A replica is missing if its log is unreadable, or if the
+    /// partition is assigned to other brokers or does not exist.
     ///
     /// Source: `ReplicaManager.getPartitionOrError`.
     pub(super) fn absence(&self, partition: TopicPartition) -> ErrorCode {

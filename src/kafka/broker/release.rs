@@ -25,14 +25,15 @@ use tribunal_model::ids::{Step, TopicPartition};
 use tribunal_model::protocol::DeleteRecordsResponse;
 
 impl Broker {
-    /// Completes follower fetches after records have been appended to a partition. `grown` is the append event.
+    /// Completes follower fetches after records have been appended to a partition. The `grown` argument identifies the event that
+    /// reported the append.
     pub(super) fn release_appended(&mut self, partition: TopicPartition, grown: Step, cx: &mut Context<'_>) {
         let waiting = self.core.partitions.get(partition).map(|replica| replica.waiting.followers.clone()).unwrap_or_default();
         self.release_fetches(&waiting, partition, grown, cx);
     }
 
-    /// Completes delayed requests after the high watermark of a partition has advanced. `moved` is the event that reported the
-    /// advance.
+    /// Completes delayed requests after the high watermark of a partition has advanced. The `moved` argument identifies the event
+    /// that reported the new high watermark.
     pub(super) fn release_committed(&mut self, partition: TopicPartition, moved: Step, cx: &mut Context<'_>) {
         let Some(replica) = self.core.partitions.get(partition) else { return };
         let (produces, consumers) = (replica.waiting.produces.clone(), replica.waiting.consumers.clone());
@@ -71,7 +72,8 @@ impl Broker {
             }
             self.release_fetches(&fetches, partition, announced, cx);
         }
-        // A new leader that is the only ISR member commits all of its records immediately, so handle that after the role change.
+        // A new leader that is the only ISR member commits all of its records immediately, so also complete the requests that were
+        // waiting for the high watermark.
         if let Some(moved) = change.high_watermark {
             self.release_committed(partition, moved, cx);
         }

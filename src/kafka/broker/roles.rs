@@ -19,18 +19,20 @@ use tribunal_model::ids::{PartitionIndex, TopicPartition};
 use tribunal_model::protocol::ConfigResource;
 use tribunal_model::time::{Instant, Trail};
 
-/// The maximum number of logs that a broker creates in the step that applies new metadata. The broker creates the remaining logs in
-/// later steps and serves requests in between, because Kafka applies metadata and serves clients on different threads.
+/// The maximum number of logs that a broker creates in the call to `step` that applies new metadata. The broker creates the
+/// remaining logs in later calls and serves requests in between. Interleaving the work models Kafka's use of separate threads for
+/// applying metadata and serving clients.
 const LOGS_AT_ONCE: usize = 64;
-/// The number of logs to create in each later step. Creating a log takes about a millisecond, and the broker can handle a request
-/// after each step.
+/// The number of deferred logs to create in each call to `step`. Creating a log takes about a millisecond, and the broker can
+/// handle a request between calls.
 const LOGS_PER_TURN: usize = 8;
 
-/// The newly assigned partitions whose logs have not been created yet. Until a log exists, the broker does not act as its leader.
+/// The newly assigned partitions whose logs have not been created yet. The broker does not act as the leader of a partition until
+/// the partition's log exists.
 #[derive(Clone, Debug, Default)]
 pub struct NewPartitions {
     waiting: SortedSet<TopicPartition>,
-    /// The time at which the first waiting partition was deferred, and the cause.
+    /// The time at which a log's creation was first deferred, and the event that caused the deferral.
     since: Option<(Instant, Trail)>,
     /// The number of logs created in the current step.
     created: usize,
@@ -66,8 +68,8 @@ impl Broker {
         self.lifecycle.begin(&self.core, cx);
     }
 
-    /// Takes every role that the metadata assigns to this broker, once the broker has caught up for the first time. Deletes the
-    /// local logs of partitions that are no longer assigned to the broker (KAFKA-14616).
+    /// Makes this broker the leader or a follower of each assigned partition, once the broker has caught up with the metadata log
+    /// for the first time. Deletes the local logs of partitions that are no longer assigned to the broker (KAFKA-14616).
     pub(super) fn take_all_roles(&mut self, cx: &mut Context<'_>) {
         let image = Arc::clone(&self.core.image);
         let is_mine = |partition| image.partition(partition).is_some_and(|facts| facts.replicas.contains(&self.core.setup.me));

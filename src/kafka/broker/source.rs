@@ -88,7 +88,8 @@ impl Broker {
         let before = std::mem::replace(known, end);
         *known_leader = leader;
         self.apply_metadata(drained, before, cx);
-        // A role change can complete delayed requests. This method runs outside the broker's `step`, so amend those responses here.
+        // A role change can complete delayed requests. This method runs outside the broker's `step` method, so it must apply the
+        // authorization results to the responses itself.
         self.guard.amend_replies(cx);
     }
 

@@ -91,7 +91,7 @@ impl Handler<WriteTxnMarkersRequest> for Broker {
 impl Handler<DescribeProducersRequest> for Broker {
     fn handle(&mut self, request: DescribeProducersRequest, reply_to: ReplyTo, cx: &mut Context<'_>) {
         let described = |partition: &TopicPartition| {
-            // Followers serve this request too, so that an operator can inspect each replica.
+            // Followers serve DescribeProducers requests too, so that an operator can inspect each replica.
             self.core.partitions.get(*partition).map(|replica| replica.log().describe_producers()).ok_or(self.absence(*partition))
         };
         let partitions = request.partitions.iter().map(|partition| (*partition, described(partition))).collect();
@@ -102,7 +102,8 @@ impl Handler<DescribeProducersRequest> for Broker {
 impl Broker {
     pub(super) fn handle_transaction_request(&mut self, reply_to: ReplyTo, request: &Request, cx: &mut Context<'_>) {
         // Kafka knows the partition count of `__consumer_offsets` even before the topic exists. In the simulator, the producer
-        // retries until the topic exists, so create the topic now in case no client ever looks up a group coordinator.
+        // retries until the topic exists, so create the topic now. Otherwise the topic would be created only if a client looked up
+        // a group coordinator.
         if matches!(request, Request::AddOffsetsToTxn(_)) && self.core.image.topic_by_name(OFFSETS_TOPIC).is_none() {
             self.create_topics_on_demand(std::iter::once(OFFSETS_TOPIC), cx);
         }
@@ -137,12 +138,12 @@ impl Broker {
         });
     }
 
-    /// Returns whether Apache Kafka would never respond to a request with these markers, assuming that every possible write has
-    /// completed.
+    /// Returns whether Apache Kafka would leave a WriteTxnMarkers request with these markers unanswered, even after all of the
+    /// request's writes have completed.
     ///
     /// `handleWriteTxnMarkersRequest` counts the completed markers and responds when a written marker brings the count to the
-    /// total. A marker that has no local partition is skipped and also counts as completed. However, Kafka checks the count after a
-    /// skipped marker only if every marker in the request was skipped.
+    /// total. If the broker hosts none of a marker's partitions, Kafka skips the marker but still counts it as completed. However,
+    /// skipping a marker triggers the response only if every marker in the request was skipped.
     fn is_answer_forgotten(&self, markers: &[TransactionMarker]) -> bool {
         let is_here = |partition: &TopicPartition| self.core.partitions.get(*partition).is_some();
         let is_skipped = |marker: &TransactionMarker| !marker.partitions.iter().any(is_here);

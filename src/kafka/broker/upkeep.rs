@@ -31,7 +31,8 @@ enum UpkeepTask {
     LogStartCheckpoint,
     /// Flushes logs according to `flush.ms`. This task runs only if `log.flush.scheduler.interval.ms` is set.
     FlushOld,
-    /// Flushes closed segments once, in the step after a roll. Kafka uses a background thread for this task.
+    /// Flushes closed segments. This task runs once after each segment roll, in the next call to `step`. Kafka uses a background
+    /// thread for this task.
     FlushRolled,
     /// Removes segments that have exceeded a retention limit.
     Retention,
@@ -59,7 +60,8 @@ impl Upkeep {
         for task in tasks {
             self.schedule(task, core, cx);
         }
-        // Kafka differs: Kafka also applies this delay to flushes and checkpoints, and starts the cleaner immediately.
+        // Kafka differs: Kafka also applies `log.initial.task.delay.ms` to flushes and checkpoints, and starts the cleaner
+        // immediately.
         let first = cx.mono().plus(core.setup.config.initial_task_delay);
         for task in [UpkeepTask::Retention, UpkeepTask::Cleaner] {
             self.timers.set(task, first, cx.trail());

@@ -1,7 +1,7 @@
 //! Verifies a transaction with its coordinator before a leader appends the transaction's first batch to a partition (KIP-890).
 //!
-//! Without this check, a delayed batch could open a transaction that the coordinator does not know about and would never end. There
-//! are two versions of the protocol:
+//! Without this check, a delayed batch could open a transaction that the coordinator does not know about, and that transaction
+//! would hang forever. There are two versions of the protocol:
 //!
 //! ```text
 //! verification    the producer adds the partition to the transaction, and the leader asks the coordinator to confirm
@@ -224,8 +224,8 @@ impl Broker {
 
     /// Returns whether a marker has been appended since `marker`, which means that the verified transaction has already ended.
     ///
-    /// With protocol version 2, the previous transaction's marker has the same epoch as the current transaction and does not end
-    /// it.
+    /// With transaction protocol version 2, a marker that has the producer's current epoch belongs to the previous transaction, so
+    /// that marker does not end the current transaction.
     fn has_ended(
         &self,
         partition: TopicPartition,

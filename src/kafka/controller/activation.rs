@@ -1,4 +1,4 @@
-//! Controller failover, and the deferral of responses until commit.
+//! Handles controller failover, and defers each response until the corresponding metadata records are committed.
 //!
 //! The controller that leads the metadata quorum becomes the active controller once it has applied every record written by earlier
 //! leaders. The controller returns to standby as soon as it loses the quorum leadership.
@@ -10,14 +10,15 @@
 //! ```
 //!
 //! A controller keeps two metadata images. The *committed* image follows the committed log and exists on every controller. The
-//! *written* image exists only on the active controller and also includes uncommitted decisions. New decisions are based on the
-//! written image. When a controller is deactivated, it discards the written image and the uncommitted changes in it. The discarded
-//! records may still be committed if the next leader has them.
+//! *written* image exists only on the active controller and also includes uncommitted decisions. The active controller bases each
+//! new decision on the written image. When a controller is deactivated, it discards the written image and the uncommitted changes
+//! in it. The discarded records may still be committed if the next leader has them.
 //!
 //! Invariant: a response is sent, or an event is emitted, only after every record that it depends on is committed. The controller
 //! first emits the events, then sends the responses, and only then exposes the commit to observers. Each event is emitted once per
-//! cluster, by the active controller. If a controller learns of a commit from another leader, that leader has already emitted the
-//! events. A newly active controller emits any events that it cannot confirm were emitted.
+//! cluster, by the active controller. By the time that a standby controller learns of a commit, the quorum leader has already
+//! emitted the trace events for it. If a newly active controller cannot confirm that an event was emitted, the controller emits
+//! that event itself.
 //!
 //! See Kafka's `QuorumController` (`claim`, `renounce` and `ControllerWriteEvent`).
 
@@ -130,8 +131,8 @@ impl Controller {
         }
     }
 
-    /// Activates this controller. Every broker gets a fresh session, because the new controller does not know the time of each
-    /// broker's last heartbeat.
+    /// Activates this controller. The controller starts a fresh heartbeat session for every broker, because the new controller does
+    /// not know the time of each broker's last heartbeat.
     fn become_active(&mut self, epoch: LeaderEpoch, cx: &mut Context<'_>) {
         assert!(self.pending.is_empty(), "a standby controller must not have pending decisions");
         self.role = Activation::Active { epoch };
@@ -167,15 +168,16 @@ impl Controller {
         self.written = Arc::default();
         self.sessions = Sessions::new(self.setup.config.broker_session_timeout);
         self.tasks = Timers::default();
-        // The outcome of these requests is unknown. Each sender retries against the next controller, which will know the outcome by
-        // then (`QuorumController.renounce`).
+        // The outcome of these requests is unknown. Each sender retries its request on the next active controller, whose log
+        // determines the outcome (`QuorumController.renounce`).
         for reply in mem::take(&mut self.pending).into_iter().filter_map(|pending| pending.reply) {
             cx.reply_released(reply.reply_to, reply.refusal, because);
         }
     }
 
-    /// Appends a decision's records to the log and applies them to the written image. The events and the response are deferred
-    /// until the records are committed. A decision without records waits until the records that it was based on are committed.
+    /// Appends a decision's records to the log and applies them to the `written` metadata image. The events and the response are
+    /// deferred until the records are committed. If a decision produces no records, its response is deferred until the earlier
+    /// records that the decision depends on are committed.
     pub(super) fn write(&mut self, records: Vec<MetadataRecord>, reply: Option<DeferredReply>, cx: &mut Context<'_>) {
         // The offsets are known in advance, because only the active controller appends records.
         let first = self.raft.next_offset();
@@ -195,13 +197,14 @@ impl Controller {
         }
     }
 
-    /// Handles an advance of the high watermark. The active controller emits the events for its decisions, records that it has
-    /// emitted them, sends the responses and then notifies the observers. Standby controllers only apply the records.
+    /// Handles an advance of the high watermark. The active controller first emits the trace events for its decisions and persists
+    /// how far it has emitted them. The controller then sends the deferred responses and notifies the observers. Standby
+    /// controllers only apply the records.
     fn publish(&mut self, commit: Commit, cx: &mut Context<'_>) {
         match self.role {
             Activation::Following => {
                 self.catch_up(commit.end, cx);
-                // The leader exposes a commit only after emitting its events.
+                // The quorum leader emits the trace events for a commit before it reveals that commit to other servers.
                 self.unemitted.clear();
                 self.note_emitted(self.applied, cx);
             }
@@ -212,8 +215,8 @@ impl Controller {
                 if self.applied > epoch_start {
                     self.become_active(epoch, cx);
                 }
-                // Release the fetches only after emitting the activation events, because the fetch responses expose the commit to
-                // brokers and other controllers.
+                // Respond to the waiting fetches only after emitting the events for this controller's activation, because the fetch
+                // responses expose the commit to brokers and other controllers.
                 self.raft.release_fetches(commit.step, cx);
             }
             Activation::Active { .. } => self.publish_decisions(commit, cx),
@@ -235,8 +238,8 @@ impl Controller {
         if self.pending.is_empty() {
             self.applied = commit.end;
         }
-        // Record the emitted offset before responding. Once other processes act on a decision, its events must not be missing after
-        // a crash (see `emitted`).
+        // Before responding, persist the offset up to which events have been emitted. Once other processes act on a decision, the
+        // trace must contain that decision's events even if the controller crashes (see the `emitted` module).
         self.note_emitted(self.applied, cx);
         for DeferredReply { reply_to, response, .. } in replies {
             cx.reply_released(reply_to, response, commit.step);

@@ -13,8 +13,8 @@ pub(super) struct Basis<'a> {
 }
 
 impl Basis<'_> {
-    /// Returns the behavior variants in effect. Variants that are features come from the metadata, and all others come from the
-    /// configuration.
+    /// Returns the behavior variants in effect. Variants that are implemented as feature levels are read from the metadata, and all
+    /// other variants are read from the controller's configuration.
     pub(super) fn variants(&self) -> Variants {
         self.image.variants(self.setup.variants)
     }

@@ -1,24 +1,24 @@
 //! The broker lifecycle: registration, heartbeats, fencing and controlled shutdown.
 //!
 //! A broker registers with the controller at startup and then sends periodic heartbeats to keep its session alive. A newly
-//! registered broker is *fenced*, which means that it is not considered alive. The controller *unfences* the broker once it has
-//! applied the metadata up to its own registration record, and fences it again if its session expires. An unfenced broker that
-//! wants to stop first goes through *controlled shutdown*, during which the controller moves its partition leadership to other
-//! brokers.
+//! registered broker is *fenced*, which means that it is not considered alive. Once the broker has applied the metadata up to its
+//! own registration record, the controller *unfences* it. The controller fences the broker again if the broker's session expires.
+//! An unfenced broker that wants to stop first goes through *controlled shutdown*, during which the controller moves its partition
+//! leadership to other brokers.
 //!
 //! After a clean shutdown, a broker includes its previous broker epoch in the new registration. If that epoch is missing or does
 //! not match, the broker may have lost unflushed records. The controller then removes the broker from every ISR and from every set
 //! of eligible leader replicas (KIP-966).
 //!
 //! Invariant: while a broker's session is valid, no other incarnation of that broker can register, unless the broker is in
-//! controlled shutdown. A fenced broker leads no partition and belongs to no ISR, except that it remains the last ISR member if
-//! eligible leader replicas are disabled.
+//! controlled shutdown. A fenced broker leads no partition and normally belongs to no ISR. However, if eligible leader replicas are
+//! disabled, the last member of an ISR stays in that ISR even when fenced.
 //!
 //! See KIP-631, KIP-841, KIP-903 and KIP-966, and Kafka's `ClusterControlManager` and `BrokerHeartbeatManager`.
 //!
 //! Kafka differs: the simulated controller writes no record when the same incarnation registers again, because nothing has changed.
 //!
-//! The simulator does not model the endpoints, features and log directories in a registration, or unregistering a broker.
+//! The simulator does not model broker unregistration, and a registration contains no endpoints, features or log directories.
 
 use super::Controller;
 use super::activation::DeferredReply;
@@ -109,9 +109,9 @@ fn decide_registration(
         if old.incarnation == incarnation {
             return Ok((Vec::new(), old.epoch));
         }
-        // Two running processes may be misconfigured with the same broker ID, and only session expiry shows that the earlier
-        // process is gone. However, a broker in controlled shutdown has announced that it is stopping, so its next incarnation may
-        // register immediately (KAFKA-19047).
+        // Two running processes may be misconfigured with the same broker ID, and the controller can tell that the earlier process
+        // has stopped only when its session expires. However, a broker in controlled shutdown has announced that it is stopping, so
+        // its next incarnation may register immediately (KAFKA-19047).
         if sessions.is_valid(broker, now) && !old.in_controlled_shutdown {
             return Err(ErrorCode::DuplicateBrokerRegistration);
         }
@@ -153,7 +153,7 @@ fn decide_offline_replicas(basis: &Basis<'_>, request: &BrokerHeartbeatRequest) 
 enum BrokerState {
     Fenced,
     Unfenced,
-    /// The broker is still alive, and its leadership is being moved to other brokers.
+    /// The broker is still alive, and the controller is moving the leadership of its partitions to other brokers.
     ControlledShutdown,
     /// The broker may now shut down.
     ShutdownNow,

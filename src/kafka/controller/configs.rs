@@ -3,13 +3,14 @@
 //! An operator changes configuration with an IncrementalAlterConfigs request (KIP-339). The controller validates the changes and
 //! writes one metadata record per key. The changes to a single resource are applied atomically.
 //!
-//! Topics accept topic-level keys. Brokers accept only the keys that Kafka can change without a restart, which in the simulator are
-//! mainly the topic defaults. Valid Kafka keys that have no effect in the simulator are still accepted and stored. Changing
-//! `min.insync.replicas` clears the eligible leader replicas of the affected partitions.
+//! For a topic, the controller accepts any topic-level configuration key. For a broker, the controller accepts only the settings
+//! that Kafka can change without a restart. In the simulator, most of those broker settings are topic defaults. Valid Kafka
+//! configuration keys that have no effect in the simulator are still accepted and stored. Changing `min.insync.replicas` clears the
+//! eligible leader replicas of the affected partitions.
 //!
 //! See Kafka's `ConfigurationControlManager`, `ControllerConfigurationValidator` and `DynamicBrokerConfig`.
 //!
-//! The simulator does not model the append and subtract operations on lists, policies or client configurations.
+//! The simulator does not model policies, client configurations, or the APPEND and SUBTRACT operations on list values.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -27,7 +28,7 @@ use tribunal_model::protocol::{ConfigChange, ConfigResource, IncrementalAlterCon
 
 const MIN_ISR: &str = "min.insync.replicas";
 
-/// The broker keys that can be changed without a restart. The list contains the keys from Kafka's
+/// The broker configuration keys that can be changed without a restart. The list contains the keys from Kafka's
 /// `LogCleaner.RECONFIGURABLE_CONFIGS` and `QuotaConfig` that the simulator models.
 const DYNAMIC: [&str; 5] = [
     "follower.replication.throttled.rate",
@@ -119,9 +120,9 @@ pub(super) fn validate_topic_config(defaults: &TopicConfig, config: &[(String, S
     config.iter().try_for_each(|(key, value)| validate_topic_key(&mut effective, key, Some(value)))
 }
 
-/// Checks that `key` is a Kafka topic key. The value is validated only if the simulator models the key.
+/// Checks that `key` is a valid Kafka topic configuration key. The value is validated only if the simulator models that setting.
 fn validate_topic_key(config: &mut TopicConfig, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
-    // Any key can be removed, because a different release may have set a key that this release does not recognize.
+    // Allow any configuration key to be removed, because another release may have set a key that this release does not recognize.
     let Some(value) = value else { return Ok(()) };
     // Simulated brokers have no tiered storage, and Kafka rejects this setting when tiered storage is disabled
     // (`LogConfig.validateRemoteStorageOnlyIfSystemEnabled`).
@@ -130,7 +131,7 @@ fn validate_topic_key(config: &mut TopicConfig, key: &str, value: Option<&str>) 
     }
     match config.set(key, value) {
         Ok(()) => {}
-        // The key is valid in Kafka but has no effect in the simulator.
+        // The configuration key is valid in Kafka but has no effect in the simulator.
         Err(ConfigError::UnknownKey(key)) if known::TOPIC.contains(&key.as_str()) => {}
         Err(ConfigError::UnknownKey(_) | ConfigError::BadValue { .. }) => return Err(ErrorCode::InvalidConfig),
     }
@@ -139,12 +140,12 @@ fn validate_topic_key(config: &mut TopicConfig, key: &str, value: Option<&str>) 
 
 fn validate_server_key(basis: &Basis<'_>, key: &str, value: Option<&str>) -> Result<(), ErrorCode> {
     match Owner::Broker.lookup(key) {
-        // The key has no effect in the simulator, so any value is accepted.
+        // The configuration key has no effect in the simulator, so any value is accepted.
         Lookup::Known => Ok(()),
         Lookup::Modelled(own) if DYNAMIC.contains(&own.name) => validate_own(basis, key, value),
         // A running broker would ignore the new value until it restarts.
         Lookup::Modelled(_) => Err(ErrorCode::InvalidRequest),
-        // Kafka accepts unknown broker keys, because plugins can define their own keys.
+        // Kafka accepts unknown broker configuration keys, because plugins can define their own settings.
         Lookup::Unknown(_) => Ok(()),
         Lookup::TopicDefault(synonym) => validate_topic_default(basis, synonym, value),
     }
@@ -160,7 +161,7 @@ fn validate_topic_default(basis: &Basis<'_>, synonym: &Synonym, value: Option<&s
     let Some(value) = value else { return Ok(()) };
     let mut config = basis.topic_defaults();
     set_topic_default(&mut config, synonym.server, value).map_err(|_| ErrorCode::InvalidConfig)?;
-    // Skip the range check if the broker key and the topic key use different units.
+    // Skip the range check if the broker setting and the corresponding topic setting use different units.
     if synonym.factor > 1 {
         return Ok(());
     }

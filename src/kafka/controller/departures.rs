@@ -32,7 +32,8 @@ pub(super) fn decide_unfenced_partitions(basis: &Basis<'_>, broker: BrokerId) ->
     decide(basis, Electorate::new(basis).with(broker), basis.image.leaderless(), None)
 }
 
-/// Removes `broker` from the leadership and ISR of the partitions in `lost`, whose replicas are on a failed disk.
+/// Removes `broker` from the ISR of each partition in `lost` and revokes its leadership of those partitions, because its replicas
+/// are on a failed disk.
 pub(super) fn decide_offline_partitions(basis: &Basis<'_>, broker: BrokerId, lost: &[TopicPartition]) -> Vec<MetadataRecord> {
     decide(basis, Electorate::new(basis).without(broker), lost.iter().copied(), Some(broker))
 }

@@ -1,14 +1,14 @@
 //! Partition leader election, and the rules that apply to every partition change.
 //!
 //! The controller keeps the current leader if that broker can still lead. Otherwise, the controller elects the first active ISR
-//! member in assignment order, which puts the preferred leader first. If the ISR is empty, the controller elects an eligible leader
-//! replica (KIP-966), or the last known leader if there are no eligible replicas. As a last resort, the controller elects any
-//! active replica if the topic allows unclean elections. A leader elected from outside the ISR becomes the only member of the new
-//! ISR.
+//! member in the replica assignment. The assignment lists the preferred leader first. If the ISR is empty, the controller elects an
+//! eligible leader replica (KIP-966), or the last known leader if there are no eligible replicas. As a last resort, the controller
+//! elects any active replica if the topic allows unclean elections. A leader elected from outside the ISR becomes the only member
+//! of the new ISR.
 //!
 //! Every partition change increments the partition epoch, and a leader change also increments the leader epoch. If eligible leader
-//! replicas are disabled, the last member of an ISR is never removed. If a change allows a reassignment to finish, the same record
-//! completes the reassignment.
+//! replicas are disabled, the last member of an ISR is never removed. If a partition change allows a reassignment to finish, the
+//! metadata record for that change also completes the reassignment.
 //!
 //! See KIP-497, KIP-966 and Kafka's `PartitionChangeBuilder`.
 //!
@@ -53,7 +53,8 @@ pub(super) struct Electorate<'a> {
     variants: Variants,
     acceptable: BrokerSet,
     unclean_shutdown: Option<BrokerId>,
-    /// The cached rules of the most recently used topic. One entry is enough because partitions are processed in topic order.
+    /// The cached election settings of the most recently used topic. One entry is enough because partitions are processed in topic
+    /// order.
     latest: Option<(TopicId, TopicRule)>,
 }
 
@@ -91,7 +92,7 @@ impl WantedState {
 }
 
 impl<'a> Electorate<'a> {
-    /// Creates an electorate in which every active broker is a candidate.
+    /// Creates an `Electorate` in which every active broker is a candidate for leader.
     pub(super) fn new(basis: &Basis<'a>) -> Self {
         Self {
             image: basis.image,

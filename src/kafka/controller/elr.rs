@@ -1,12 +1,12 @@
 //! Eligible leader replicas (ELR), which are replicas outside the ISR that still have all committed records (KIP-966).
 //!
-//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A replica that leaves the ISR at that
-//! point cannot miss any committed record, so the controller can safely elect it later.
+//! The high watermark does not advance while the ISR is smaller than `min.insync.replicas`. A replica that leaves such an
+//! undersized ISR therefore still has every committed record, so the controller can safely elect it later.
 //!
-//! The ELR is empty while the ISR has at least `min.insync.replicas` members. Below that size, a replica that leaves the ISR joins
-//! the ELR. The replica stays eligible until it rejoins the ISR, the ISR reaches the minimum size again, or its broker restarts
-//! after an unclean shutdown. With ELR enabled, the ISR can become empty. The controller then records the last known leader, which
-//! it elects if no eligible replica remains.
+//! The ELR is empty while the ISR has at least `min.insync.replicas` members. When the ISR is smaller than `min.insync.replicas`, a
+//! replica that leaves the ISR joins the ELR. The replica stays eligible until it rejoins the ISR, the ISR reaches the minimum size
+//! again, or its broker restarts after an unclean shutdown. With ELR enabled, the ISR can become empty. The controller then records
+//! the last known leader, which it elects if no eligible replica remains.
 //!
 //! See Kafka's `PartitionChangeBuilder` (`maybePopulateTargetElr` and `maybeUpdateLastKnownLeader`).
 //!
@@ -54,7 +54,8 @@ pub(super) fn last_known(facts: &PartitionFacts, leader: NewLeader, isr: BrokerS
     if !is_on || has_leader {
         return BrokerSet::EMPTY;
     }
-    // Record the leader at the moment it is lost, and keep that value through later changes while the partition has no leader.
+    // Record the last known leader when the partition loses its leader, and keep that value for as long as the partition has no
+    // leader.
     let lost = facts.leader.filter(|_| isr.is_empty()).map(|leader| BrokerSet::EMPTY.with(leader));
     let remembered = lost.unwrap_or(facts.last_known_elr);
     remembered.iter().filter(|broker| replicas.contains(*broker)).collect()

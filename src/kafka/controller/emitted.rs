@@ -1,10 +1,10 @@
 //! Persists the offset up to which the controller's events have been emitted, so that no events are lost in a crash.
 //!
 //! A decision is written to disk before its events are emitted. If the controller crashed between those two steps, the cluster
-//! would act on a decision that is missing from the trace. To detect that gap, the controller appends the emitted offset to a file
-//! after emitting the events and before any other process learns of the decision. The file is never flushed, so the most recent
-//! events may be emitted again after a power failure, which is harmless. Standby controllers also update the file, because the
-//! events are emitted before followers learn of a commit.
+//! would act on a decision that is missing from the trace. To detect that gap, the controller uses a file to record the offset up
+//! to which it has emitted events. The controller appends to that file after emitting a decision's events and before any other
+//! process learns of the decision. The file is never flushed, so the most recent events may be emitted again after a power failure,
+//! which is harmless. Standby controllers also update the file, because the events are emitted before followers learn of a commit.
 //!
 //! Kafka differs: Kafka has no trace, so it does not need this file.
 

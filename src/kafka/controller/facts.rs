@@ -93,7 +93,8 @@ pub(super) fn facts_of(changes: &[AppliedChange], image: &MetadataImage) -> Vec<
     facts
 }
 
-/// The entity affected by a change. After a crash, only the last change to each entity is reported again.
+/// The entity that a metadata change affects, such as a broker or a partition. After a crash, only the last change to each entity
+/// is reported again.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum ChangeSubject {
     Registration(BrokerId),

@@ -24,7 +24,8 @@ use tribunal_model::context::{Context, ReplyTo};
 use tribunal_model::error::ErrorCode;
 use tribunal_model::protocol::{UpdateFeaturesRequest, UpdateFeaturesResponse};
 
-/// The variants that are implemented as features. The other variants affect the quorum or the disks and are configured per server.
+/// The behavior variants that are implemented as cluster-wide feature levels. The other variants affect the metadata quorum or the
+/// disks and are configured per server.
 const FEATURES: [&str; 6] = ["truncation", "epoch-fencing", "isr-join-rule", "hw-isr", "isr-eligibility", "elr"];
 
 impl Handler<UpdateFeaturesRequest> for Controller {

@@ -2,9 +2,9 @@
 //!
 //! The controller accepts a proposal only if it is based on the partition's current state and comes from the current leader with
 //! its current broker epoch. Every proposed ISR member must also be eligible. Depending on the `isr-eligibility` feature, the
-//! controller accepts any replica, only replicas on active brokers (KIP-841), or only active replicas that fetch with their current
-//! broker epoch (KIP-903). If a proposal completes a reassignment that removes the leader, the controller responds with
-//! NEW_LEADER_ELECTED.
+//! controller accepts any replica, only replicas on active brokers (KIP-841), or only replicas on active brokers that fetch with
+//! their current broker epoch (KIP-903). If a proposal completes a reassignment that removes the leader, the controller responds
+//! with NEW_LEADER_ELECTED.
 //!
 //! See KIP-497 and Kafka's `ReplicationControlManager.alterPartition`.
 
@@ -70,8 +70,8 @@ fn decide_alter_partition(
             let election = electorate.usual_election(partition.topic);
             let change = electorate.change(partition, facts, WantedState { isr, ..WantedState::same(facts) }, election);
             let now = change.as_ref().map_or_else(|| state(facts), |change| state(&change.applied_to(facts)));
-            // The change is valid and is written, but the response is an error so that the sender reads the new metadata before
-            // sending another proposal (`ReplicationControlManager.alterPartition`).
+            // The controller writes the valid ISR change but responds with an error, so that the former leader reads the new
+            // metadata before sending another proposal (`ReplicationControlManager.alterPartition`).
             let is_deposed = change.is_some() && now.leader != Some(request.broker);
             changes.extend(change);
             if is_deposed { Err(ErrorCode::NewLeaderElected) } else { Ok(now) }
@@ -106,7 +106,8 @@ fn check<'a>(
     if facts.leader != Some(sender) {
         return Err(ErrorCode::InvalidRequest);
     }
-    // Another change was applied first. The leader will see that change in the metadata log and can then send a new proposal.
+    // Another change to the partition was applied before this proposal. The leader will see that change in the metadata log and can
+    // then send a new proposal.
     if item.partition_epoch < facts.partition_epoch {
         return Err(ErrorCode::InvalidUpdateVersion);
     }

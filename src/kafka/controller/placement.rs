@@ -1,14 +1,14 @@
 //! Assigns the replicas of new partitions to brokers.
 //!
-//! The placer stripes replicas across racks, and across the brokers in each rack, from random starting points. Each partition
-//! starts one rack and one broker further along than the previous partition. The first replica becomes the leader and is always on
-//! an unfenced broker. The remaining replicas are taken from each rack in round-robin order, so that the partition spans as many
-//! racks as possible. Within a rack, fenced brokers are used last. After every unfenced broker has been chosen as a leader once,
-//! the placer shuffles the racks and brokers to avoid repeating the same assignments. Brokers with no rack are treated as a single
+//! The placer stripes replicas across racks, and across the brokers in each rack, from random starting points. For each new
+//! partition, the starting point advances by one rack and one broker. The first replica becomes the leader and is always on an
+//! unfenced broker. The remaining replicas are taken from each rack in round-robin order, so that the partition spans as many racks
+//! as possible. Within a rack, fenced brokers are used last. After every unfenced broker has been chosen as a leader once, the
+//! placer shuffles the racks and brokers to avoid repeating the same assignments. Brokers with no rack are treated as a single
 //! rack.
 //!
-//! Invariant: a partition never has two replicas on the same broker. A rack gets a second replica of a partition only if no rack
-//! with unused brokers has fewer replicas.
+//! Invariant: a partition never has two replicas on the same broker. A rack gets a second replica of a partition only after every
+//! rack that has an available broker has received one replica.
 //!
 //! See Kafka's `StripedReplicaPlacer`.
 
@@ -43,12 +43,12 @@ struct Rack {
     fenced: Stripe,
 }
 
-/// A circular list of brokers. Each round starts one broker further along the list.
+/// A circular list of brokers. The starting position advances by one broker for each new partition that uses the list.
 struct Stripe {
     brokers: Vec<BrokerId>,
     start: usize,
     round: usize,
-    /// The number of brokers used in this round.
+    /// The number of brokers already assigned to the partition that is being placed.
     assigned: usize,
 }
 
@@ -134,7 +134,7 @@ impl Stripe {
         Self { brokers, start, round: 0, assigned: 0 }
     }
 
-    /// Returns the next broker, or `None` if every broker has been used in this round.
+    /// Returns the next broker, or `None` if every broker in the list is already assigned to the partition that is being placed.
     fn next(&mut self, round: usize) -> Option<BrokerId> {
         if self.round != round {
             (self.round, self.assigned) = (round, 0);

@@ -68,15 +68,16 @@ fn start_reassignment(basis: &Basis<'_>, facts: &PartitionFacts, wanted: &[Broke
     let adding: BrokerSet = target.iter().filter(|broker| !current.contains(*broker)).collect();
     let removing: BrokerSet = current.iter().filter(|broker| !target.contains(*broker)).collect();
     let replicas = wanted.iter().copied().chain(removing.iter()).collect();
-    // Replicas that an earlier request is still adding are already in the assignment, so a retried request has nothing to add. In
-    // that case, keep the previous list, as Kafka does, so that a cancellation can still identify the new replicas.
+    // If an earlier request started the same reassignment, the new replicas are already in the assignment, so the retry has nothing
+    // to add. In that case, keep the previous `adding` list, as Kafka does, so that a cancellation can still identify the new
+    // replicas.
     let unless_empty = |new: BrokerSet, old: BrokerSet| if new.is_empty() { old } else { new };
     let (adding, removing) = (unless_empty(adding, facts.adding), unless_empty(removing, facts.removing));
     Ok(WantedState { isr: facts.isr, replicas, adding, removing })
 }
 
 /// Returns the partition state after canceling a reassignment. If none of the original replicas is in sync, the first original
-/// replica is forced into the ISR. That step can lose records, so it requires a topic that allows unclean elections.
+/// replica is forced into the ISR. Forcing a replica into the ISR can lose records, so the topic must allow unclean elections.
 fn revert(
     electorate: &mut Electorate<'_>,
     partition: TopicPartition,

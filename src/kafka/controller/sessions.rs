@@ -54,7 +54,7 @@ impl Sessions {
     /// is true if the current heartbeat produced new records.
     pub(super) fn await_metadata(&mut self, broker: BrokerId, end: Offset, has_new_changes: bool) {
         let progress = self.progress.entry(broker).or_default();
-        // Ignore unrelated records, because otherwise a broker in a busy cluster could wait forever.
+        // Ignore metadata records that are unrelated to the shutdown. Otherwise, a broker in a busy cluster could wait forever.
         if has_new_changes || progress.shutdown_end.is_none() {
             progress.shutdown_end = Some(end);
         }

@@ -1,8 +1,8 @@
 //! Checks the list of aborted transactions in a fetch response against the transaction markers in the response's batches.
 //!
 //! The broker computes the list from the producer state, and consumers trust the list. The markers are the authoritative record of
-//! how each transaction ended. No event contains the list, and an external client does not report which records it skips, so this
-//! comparison is implemented as an assertion (see the `assertions-hold` check).
+//! how each transaction ended. No trace event contains the list of aborted transactions, and an external client does not report
+//! which records it skips. The broker therefore verifies the list with an assertion (see the `assertions-hold` check).
 
 use bytes::Bytes;
 
@@ -11,7 +11,7 @@ use tribunal_model::ids::{Offset, ProducerId};
 use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::sorted::SortedMap;
 
-/// Returns the base offset of the first batch whose transaction marker in `batches` contradicts the `aborted` list.
+/// Returns the base offset of the first batch for which the `aborted` list contradicts the transaction marker in `batches`.
 pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -> Option<Offset> {
     // For each producer, track the end offset of its previous transaction and the first non-empty batch of its current transaction.
     let mut producers: SortedMap<ProducerId, (Offset, Option<BatchHeader>)> = SortedMap::new();
@@ -26,8 +26,8 @@ pub(crate) fn misreported(batches: &[Bytes], aborted: &[(ProducerId, Offset)]) -
         }
         if let (Some(first), Some(marker)) = (open.take(), EndMarker::of(&header, batch)) {
             let is_listed = aborted.iter().any(|(id, from)| *id == producer && (*since..=first.last_offset()).contains(from));
-            // A mismatch proves nothing if the disk has corrupted a batch. Checksums are too expensive to verify for every
-            // response, so verify them only after a mismatch.
+            // A mismatch between the list and a marker does not indicate a bug if the disk has corrupted a batch. Checksums are too
+            // expensive to verify for every response, so verify them only after a mismatch.
             if is_listed == marker.is_commit && batches.iter().all(|batch| verify(batch).is_ok()) {
                 return Some(first.base_offset);
             }

@@ -111,7 +111,8 @@ pub struct DirectoryDump {
     pub files: Vec<FileDump>,
     /// The recovery point checkpoint, or `None` if the file does not exist.
     pub recovery_points: Option<Checkpoint>,
-    /// The high watermark checkpoint. On a controller, this file stores the offset up to which events have been emitted.
+    /// The high watermark checkpoint. On a controller, this file instead stores the metadata offset up to which trace events have
+    /// been emitted.
     pub high_watermarks: Option<Checkpoint>,
     /// The log start offset checkpoint.
     pub log_starts: Option<Checkpoint>,

@@ -79,8 +79,8 @@ impl EpochCache {
 
     /// Sets the start offset of `epoch`. Returns the epoch's entry if the cache changed.
     ///
-    /// Conflicting entries, which have a newer epoch or a later start offset, are removed, because their leaders appended nothing
-    /// to this log.
+    /// Removes any conflicting entries that have a newer epoch or a later start offset, because the leaders of those epochs
+    /// appended nothing to this log.
     ///
     /// Kafka differs: if the epoch already has an entry with an earlier start offset, this cache keeps that entry. Kafka replaces
     /// the entry and loses the original start offset.
@@ -97,8 +97,8 @@ impl EpochCache {
         self.entries.last().filter(|_| has_changed).copied()
     }
 
-    /// Removes the epochs that end at or before `start`, and moves the start of the epoch that contains `start` to that offset.
-    /// Returns whether the cache changed.
+    /// Removes the epochs that end at or before the offset `start`. If an epoch contains that offset, the epoch's start offset is
+    /// raised to `start`. Returns whether the cache changed.
     pub(super) fn truncate_from_start(&mut self, start: Offset) -> bool {
         let below = self.entries.partition_point(|entry| entry.start < start);
         let Some(last_below) = below.checked_sub(1) else { return false };

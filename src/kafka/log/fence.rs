@@ -1,6 +1,6 @@
 //! Fences a log after a disk failure, so that the log rejects all writes until the process restarts.
 //!
-//! After a failed write, the number of bytes in the file is unknown, and another append could leave a hole in the log. The log is
+//! After a failed write, the number of bytes in the file is unknown, and another append could leave a gap in the log. The log is
 //! therefore fenced immediately, before the failure is reported.
 //!
 //! Invariant: a fenced log never changes again. Reads remain possible as long as the disk can serve them.

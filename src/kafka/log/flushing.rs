@@ -1,11 +1,11 @@
 //! Flushes a log to disk.
 //!
 //! A flush makes the segment data durable, along with the directory entries of the segment files and of the partition directory.
-//! Soon after a segment is rolled, the owner of the log flushes that segment with [`PartitionLog::flush_closed`]. Kafka uses a
-//! background thread for this flush.
+//! Soon after a segment is rolled, the server that owns the log flushes that segment with [`PartitionLog::flush_closed`]. Kafka
+//! uses a background thread for this flush.
 //!
 //! Invariant: every record below the flushed offset (Kafka's recovery point) survives a power failure, provided that the disk
-//! honors its syncs. The flushed offset advances only after the syncs have completed.
+//! honors sync requests. The flushed offset advances only after the syncs have completed.
 //!
 //! Source: `UnifiedLog.flush`, `LocalLog.flush`; KAFKA-3968 (directories).
 

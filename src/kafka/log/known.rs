@@ -14,7 +14,7 @@ pub struct Known {
     pub recovery_point: Offset,
     /// The offset from the log start offset checkpoint.
     pub log_start: Offset,
-    /// The offset from the cleaner checkpoint, where the last cleaning ended. The value is `None` if the log has never been
+    /// The offset from the cleaner checkpoint, at which the last cleaning pass ended. The value is `None` if the log has never been
     /// cleaned.
     pub cleaned: Option<Offset>,
     /// Whether the last shutdown was clean, which implies that all data was flushed.

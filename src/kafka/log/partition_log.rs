@@ -5,8 +5,8 @@
 //! updates the indexes. The `reading`, `flushing` and `fence` modules implement reads, flushes and the handling of disk failures.
 //!
 //! Invariant: there are no gaps between segments, only the last segment is appended to, and the log end offset is the offset after
-//! the last batch. Offsets may be missing within a segment if compaction removed them on this replica or on the leader. The event
-//! for an append is emitted before anything else can happen to the records.
+//! the last batch. Offsets may be missing within a segment if compaction removed them on this replica or on the leader. The trace
+//! event for an append is emitted before any other operation can affect the appended records.
 //!
 //! Source: `UnifiedLog`, `LocalLog`.
 
@@ -30,8 +30,8 @@ use tribunal_model::ids::{BrokerId, LeaderEpoch, LogDirectory, Offset, TopicPart
 use tribunal_model::record::{BatchHeader, Stamp, facts_of, stamp, verify};
 use tribunal_model::time::{Instant, Timestamp};
 
-/// The log of one partition replica. Clones share the closed segments, and share the active segment until one of the clones appends
-/// to it.
+/// The log of one partition replica. Clones of a log share its closed segments. Clones also share the active segment until one of
+/// them appends to that segment.
 #[derive(Clone, Debug)]
 pub struct PartitionLog {
     pub(super) location: LogLocation,
@@ -53,11 +53,11 @@ pub struct PartitionLog {
     pub(super) is_folder_new: bool,
     /// The disk error that caused the log to reject further writes.
     pub(super) fenced_by: Option<Arc<StorageError>>,
-    /// The end offset (exclusive) of the last cleaning, or `None` if the log has never been cleaned.
+    /// The end offset (exclusive) of the last cleaning pass, or `None` if the log has never been cleaned.
     pub(super) first_dirty: Option<Offset>,
     /// The deletion time and base offset of each removed segment whose files still exist.
     pub(super) removed: Vec<(Instant, Offset)>,
-    /// The number of truncations since the process started. A truncation invalidates any cleaning that is in progress.
+    /// The number of truncations since the process started. A truncation invalidates any cleaning pass that is in progress.
     pub(super) cuts: u64,
     /// Whether the log is marked as sparse, which means that offsets may be missing.
     pub(super) is_sparse: bool,
@@ -205,13 +205,14 @@ impl PartitionLog {
         }
         let base = self.end_offset();
         let (timestamp_type, max_timestamp) = (valid.timestamp_type, valid.max_timestamp);
-        // The checksum does not cover the base offset or the leader epoch, so it is recomputed only if the timestamp changes.
+        // The checksum does not cover the base offset or the leader epoch, so the checksum is recomputed only if the timestamp
+        // changes.
         let (header, bytes) =
             stamp(&valid.header, batch, Stamp { base_offset: base, leader_epoch: epoch, timestamp_type, max_timestamp });
         let facts = Arc::new(facts_of(&header, &bytes).map_err(|_| ErrorCode::InvalidRecord)?);
 
-        // Ignore the producer epoch here. An open transaction that is unknown to its coordinator stays open, and this batch becomes
-        // part of that transaction.
+        // Ignore the producer epoch here. If the producer has an open transaction that its coordinator does not know about, the
+        // transaction stays open and this batch becomes part of it.
         let is_open = |producer| self.producers.state(producer).is_some_and(|state| state.open_since.is_some());
         let was_open = new.is_none_or(|new| is_open(new.id));
         self.write(&header, bytes, LogFact::RecordsAppended { partition, batch: facts }, cx).map_err(storage_error)?;
@@ -293,8 +294,8 @@ impl PartitionLog {
     fn try_write(&mut self, header: &BatchHeader, bytes: Bytes, fact: LogFact, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let epoch = header.leader_epoch.expect("leaders set the leader epoch, and followers reject batches without one");
         assert!(header.base_offset >= self.end_offset(), "log offsets must be increasing");
-        // Persist the epoch before its first record. A crash can then leave an extra epoch, which recovery removes, but never a
-        // missing epoch (`LeaderEpochFileCache.assign`).
+        // Persist the epoch before its first record. A crash may then leave an extra epoch in the checkpoint for recovery to
+        // remove, but no epoch can be missing (`LeaderEpochFileCache.assign`).
         if self.latest_epoch() != Some(epoch) {
             self.advance_epoch(epoch, header.base_offset, cx)?;
         }
@@ -303,7 +304,7 @@ impl PartitionLog {
         }
         let produced = Produced::of(header, &bytes);
         let entries = Arc::make_mut(&mut self.active).append(header, bytes, self.config.index_interval_bytes, cx)?;
-        cx.emit(fact); // Emit first: the batch is in the log even if writing the indexes fails.
+        cx.emit(fact); // Emit the event first, because the batch is in the log even if writing the indexes fails.
         if let Some(produced) = produced {
             Arc::make_mut(&mut self.producers).note(produced);
         }
@@ -340,8 +341,8 @@ impl PartitionLog {
 
     /// Adds an epoch to the leader epoch cache. All new epochs go through this method.
     ///
-    /// An epoch starts at its first batch, which may lie beyond the log end offset. In that case, compaction has removed the
-    /// batches in between, and they may have belonged to other epochs.
+    /// An epoch starts at its first batch, which may lie beyond the log end offset. Such a gap means that compaction has removed
+    /// batches, and the removed batches may have belonged to other epochs.
     fn advance_epoch(&mut self, epoch: LeaderEpoch, start: Offset, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let mut epochs = self.epochs.clone();
         if let Some(newest) = epochs.assign(epoch, start) {
@@ -359,7 +360,8 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Marks the log as sparse, which must happen before any offsets go missing. Fences the log if the write fails.
+    /// Marks the log as sparse, which means that it may have offset gaps. The log must be marked before the first gap appears.
+    /// Fences the log if the write fails.
     ///
     /// Kafka differs: Kafka allows missing offsets in every log.
     pub(super) fn become_sparse(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {

@@ -1,11 +1,12 @@
 //! Checks a segment's indexes by comparing an indexed lookup with a full scan, and reports both results in an event.
 //!
-//! The probe runs when a log is loaded and when a segment is closed, after which the segment's indexes no longer change. The scan
-//! visits every batch in the segment, so each segment is probed only once per process incarnation.
+//! The index check runs when a log is loaded, and also when a segment is closed and its indexes become final. The scan visits every
+//! batch in the segment, so each segment is checked only once per process incarnation.
 //!
 //! Invariant: this module only reads in-memory state and emits events.
 //!
-//! Kafka differs: Kafka has no such probe. The simulator needs it for the `index-matches-scan` check.
+//! Kafka differs: Kafka does not compare its indexes with a scan. The simulator needs the comparison for the `index-matches-scan`
+//! check.
 
 use std::sync::Arc;
 

@@ -29,7 +29,8 @@ use tribunal_model::time::Timestamp;
 const VERSION: i16 = 1;
 /// The size of an entry in bytes.
 const ENTRY: usize = 46;
-/// The number of snapshots to retain. The latest snapshot becomes unusable if the end of the log is lost.
+/// The number of producer snapshots to retain. An older snapshot is kept because the latest snapshot becomes unusable if the end of
+/// the log is lost.
 const KEPT: usize = 2;
 
 impl PartitionLog {

@@ -44,8 +44,8 @@ pub(super) struct Produced {
     pub(super) epoch: ProducerEpoch,
     /// The sequence number of the first record, or `None` for a transaction marker.
     pub(super) first: Option<Sequence>,
-    /// Whether the batch is a data batch of a transaction. This flag is false for a marker, even after the cleaner has emptied the
-    /// marker.
+    /// Whether the batch is a data batch of a transaction. This flag is false for a marker, even after the cleaner has removed the
+    /// marker's control record.
     pub(super) is_transactional: bool,
     /// The outcome of the transaction, if the batch is a transaction marker.
     pub(super) marker: Option<EndMarker>,
@@ -70,7 +70,8 @@ impl EndMarker {
         if !header.attributes.is_control() {
             return None;
         }
-        // The cleaner empties a marker only after removing its transaction, so an empty marker ends nothing.
+        // The cleaner removes a marker's control record only after it has removed the transaction's batches, so an empty marker
+        // batch does not end any transaction.
         match ControlRecord::decode(RecordBatch::decode(batch.clone()).ok()?.records.first()?).ok()? {
             ControlRecord::Commit { coordinator_epoch } => Some(Self { is_commit: true, coordinator_epoch }),
             ControlRecord::Abort { coordinator_epoch } => Some(Self { is_commit: false, coordinator_epoch }),
@@ -187,8 +188,8 @@ impl Producers {
     }
     // ANCHOR_END: judge-sequence
 
-    /// Updates the state with a batch that has been appended. A follower applies the batches that its leader accepted without
-    /// validating them.
+    /// Updates the state with a batch that has been appended. A follower does not validate batches, because the leader has already
+    /// accepted them.
     pub(super) fn note(&mut self, new: Produced) {
         let fresh = || ProducerEntry {
             epoch: new.epoch,
@@ -221,8 +222,8 @@ impl Producers {
         state.batches.push_back(new);
     }
 
-    /// Copies the producers that are missing from this state from an older state. The batches of those producers have been deleted,
-    /// but the producers may still resend them. Batches at or above `end` are ignored.
+    /// Adds each producer that appears in `older` but is missing from this state. The batches of such a producer have been deleted
+    /// from the log, but the producer may still resend them. Batches at or above `end` are ignored.
     pub(super) fn complete(&mut self, older: &Self, end: Offset) {
         for (id, state) in &older.states {
             let mut state = ProducerEntry { open_since: None, ..state.clone() };

@@ -7,11 +7,12 @@
 //!
 //! Source: `UnifiedLog.read`, `fetchOffsetByTimestamp`; KIP-79.
 //!
-//! Kafka differs: Kafka sends the bytes without inspecting them, so a flipped bit on disk can violate this invariant. The checksum
-//! covers neither the base offset nor the leader epoch, so the receiver cannot detect such corruption. A consumer would continue
-//! from an offset that does not exist. A follower would discard every epoch newer than the corrupt epoch
-//! (`LeaderEpochFileCache.assign`), and would lose the information that it needs to truncate correctly. This log keeps both fields
-//! of each batch in memory and compares them on every read, so a flipped bit in these fields is no more harmful than one elsewhere.
+//! Kafka differs: Kafka sends stored batches without inspecting them, so a flipped bit on disk can change the base offset or leader
+//! epoch of a returned batch. The checksum covers neither the base offset nor the leader epoch, so the receiver cannot detect such
+//! corruption. After receiving a corrupt base offset, a consumer would continue from an offset that does not exist. A follower
+//! would discard every epoch newer than the corrupt epoch (`LeaderEpochFileCache.assign`), and would lose the information that it
+//! needs to truncate correctly. This log keeps the base offset and leader epoch of each batch in memory and verifies them on every
+//! read. A flipped bit in these two fields is therefore detected like any other corruption.
 
 use bytes::Bytes;
 

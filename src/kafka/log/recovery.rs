@@ -1,12 +1,12 @@
 //! Loads a log from disk when the process starts.
 //!
-//! First, [`super::scan`] reads the segments. Recovery then removes the epochs that lie outside the log from the leader epoch cache
-//! and adds any epochs that appear only in the batches. If the leader epoch checkpoint contradicts the batches, recovery rebuilds
-//! the checkpoint from the batches. The flushed offset is taken from the recovery point checkpoint and clamped to the log's offset
-//! range.
+//! First, [`super::scan`] reads the segments. Recovery then updates the leader epoch cache by removing the epochs that lie outside
+//! the log and adding any epochs that appear only in the batches. If the leader epoch checkpoint contradicts the batches, recovery
+//! rebuilds the checkpoint from the batches. The flushed offset is taken from the recovery point checkpoint and clamped to the
+//! log's offset range.
 //!
-//! Invariant: after recovery, memory and disk agree, and loading the log again gives the same result. A rejected log is left
-//! untouched.
+//! Invariant: after recovery, memory and disk agree, and loading the log again gives the same result. If recovery rejects a log as
+//! inconsistent, the log's files are left untouched.
 //!
 //! Source: `LogLoader`, `UnifiedLog.create`.
 
@@ -70,8 +70,8 @@ impl PartitionLog {
         }
         let is_whole = known.was_clean && scan.torn_bytes == 0;
         if !is_whole {
-            // Flush the directory so that deleted segments cannot reappear after new records have been appended. This also covers
-            // segments that were deleted just before the crash.
+            // Flush the directory so that deleted segments cannot reappear after new records have been appended. The flush also
+            // covers segments that were deleted just before the crash.
             location.sync_folder(cx)?;
         }
         let (batches, torn_bytes) = (std::mem::take(&mut scan.batches), scan.torn_bytes);
@@ -87,8 +87,8 @@ impl PartitionLog {
                     active: Arc::new(active),
                     epochs: EpochCache::default(),
                     producers: Arc::default(),
-                    // Only a flush may advance this offset. If recovery advanced it, a crash before the next flush would leave
-                    // unflushed segments that no later recovery would verify (`LogLoader.recoverLog`).
+                    // Only a flush may advance the recovery point. If recovery advanced it, a crash before the next flush would
+                    // leave unflushed segments that no later recovery would verify (`LogLoader.recoverLog`).
                     flushed: if is_whole { end } else { known.recovery_point.max(base).min(end) },
                     flushed_at: cx.mono(),
                     is_folder_unsynced: false,
@@ -145,7 +145,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Removes the epochs that lie outside the log from `epochs`, and adds the epochs of `batches`.
+    /// Updates `epochs` by removing the epochs that lie outside the log and adding the epochs that appear in `batches`.
     fn complete(&self, epochs: &mut EpochCache, batches: &[Arc<BatchFacts>]) {
         epochs.truncate_from_end(self.end_offset());
         for batch in batches {

@@ -61,7 +61,7 @@ impl PartitionLog {
     /// `tests/machines/golden/retention/uncommitted_segments_are_not_deleted.script`.
     pub fn delete_due_segments(&mut self, view: RetentionView, cx: &mut Context<'_>) -> Result<bool, StorageError> {
         let start = self.start;
-        // The log start offset never causes the active segment to be deleted, because that segment receives the next records.
+        // Never delete the active segment for being below the log start offset, because that segment receives the next records.
         let below_start = |segment: &SegmentAge| segment.has_next && segment.end <= start;
         let mut any = self.delete_while(view, RetentionReason::BelowLogStart, below_start, cx)?;
         if !self.config.cleanup_policy.delete {

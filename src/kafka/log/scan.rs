@@ -5,9 +5,9 @@
 //!   segment's indexes do not match its batches, the scan rebuilds the indexes and verifies the checksums as well.
 //! * Every other segment is fully verified. The scan truncates the log at the first incomplete or invalid batch and deletes all
 //!   later segments.
-//! * A log is rejected if a power failure cannot explain its state. This happens if the batch headers of a trusted segment do not
-//!   lead to the end of the file, if there is a gap at or before the recovery point, or if a segment's first batch does not match
-//!   the file name.
+//! * A log is rejected if a power failure cannot explain its state. Specifically, the scan rejects a log if the batches of a
+//!   trusted segment do not extend exactly to the end of the file, if there is a gap at or before the recovery point, or if a
+//!   segment's first batch does not match the file name.
 //!
 //! A valid log never has gaps between segments. Offsets can be missing within a segment only if compaction removed them, and in
 //! that case the partition directory contains a `sparse` marker file. The marker prevents recovery from mistaking a lost batch or a
@@ -17,8 +17,8 @@
 //!
 //! Kafka differs: Kafka reads only the indexes of a trusted segment, so it does not notice a gap, a misplaced segment or a corrupt
 //! header until a client reads that part of the log. This implementation keeps the position of every batch in memory and therefore
-//! reads all batches at startup. If a segment loses its unflushed tail exactly at a batch boundary, Kafka keeps the following
-//! segments, whereas this implementation ends the log at the gap. Kafka also allows missing offsets in every log.
+//! reads all batches at startup. If a segment loses unflushed data and then ends exactly at a batch boundary, Kafka keeps the
+//! following segments, whereas this implementation ends the log at the gap. Kafka also allows missing offsets in every log.
 
 use std::sync::Arc;
 
@@ -92,7 +92,8 @@ impl Scan {
         self.segments.last().map(Segment::end)
     }
 
-    /// Reads the segments in order. Unless the log is rejected, then truncates any unreadable data and repairs the indexes.
+    /// Reads the segments in order. If the log is not rejected, this method then truncates any unreadable data and repairs the
+    /// indexes.
     pub(super) fn read_folder(&mut self, cx: &mut Context<'_>) -> Result<(), LoadError> {
         // An unfinished swap would leave the same offsets in two segments.
         finish_swaps(self.location, cx)?;
@@ -196,7 +197,7 @@ impl Scan {
                 continue;
             }
             stale.push(segment.base());
-            // Invalid indexes cast doubt on the flush that should also have made the batches durable.
+            // Invalid indexes suggest that the segment's flush did not complete, so the batches may be corrupt too.
             if segment.end() <= self.trusted {
                 verify_all(segment, cx)?;
             }
@@ -255,8 +256,8 @@ fn next_batch(segment: &Segment, mode: ReadMode, cx: &mut Context<'_>) -> Result
     }
 }
 
-/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded, and otherwise lists
-/// a placeholder without a digest for each offset.
+/// Describes a batch that has an invalid checksum. The result lists the batch's records if they can be decoded. Otherwise, the
+/// result has one placeholder per offset, and the placeholders have no record digest.
 fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFacts {
     let offsets = (0..=u64::from(header.last_offset_delta)).map(|delta| header.base_offset.plus(delta));
     if let Ok(facts) = facts_of(header, bytes)
@@ -274,8 +275,8 @@ fn read_damaged(header: &BatchHeader, bytes: &Bytes, is_sparse: bool) -> BatchFa
     with_records(header, offsets.map(unreadable).collect())
 }
 
-/// Rejects the log if the segment starts with a valid batch that does not match the file name. This is the only check for a segment
-/// that is about to be deleted.
+/// Rejects the log if the segment starts with a valid batch that does not match the file name. Recovery performs no other check on
+/// a segment that it is about to delete.
 fn refuse_stray(segment: &Segment, length: u64, cx: &mut Context<'_>) -> Result<(), LoadError> {
     match next_batch(segment, ReadMode { length, is_trusted: false, is_sparse: false }, cx)? {
         NextBatch::Stray(first) => Err(stray(segment, first)),

@@ -242,8 +242,8 @@ impl Segment {
         Ok(())
     }
 
-    /// Adds the batch at the end of the file to the in-memory state. Returns new index entries if more than `index.interval.bytes`
-    /// bytes have been written since the last entry.
+    /// Updates the segment's in-memory state with the last batch in the file. Returns new index entries if more than
+    /// `index.interval.bytes` bytes have been written since the last entry.
     pub(super) fn add(&mut self, header: &BatchHeader, produced: Option<Produced>, interval_bytes: u64) -> IndexEntries {
         assert!(header.base_offset >= self.end(), "segment offsets must be increasing");
         let (position, batch, last) = (self.size, self.batches.len(), header.last_offset());
@@ -280,7 +280,8 @@ impl Segment {
         }
     }
 
-    /// Adds the final time index entry in memory only, as for a segment that was closed before the process started.
+    /// Adds the final time index entry in memory only. This method is meant for a segment that was closed before the process
+    /// started.
     pub(super) fn note_closed(&mut self) {
         self.index_largest();
     }

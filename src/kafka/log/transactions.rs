@@ -115,8 +115,9 @@ impl PartitionLog {
     #[must_use]
     pub fn last_stable_offset(&self, high_watermark: Offset) -> Offset {
         let first = self.producers.first_unstable(high_watermark).unwrap_or(high_watermark);
-        // Retention may have deleted the first records of an open transaction (`UnifiedLog.maybeIncrementFirstUnstableOffset`).
-        // Without the lower bound, a consumer could be reset to an offset below the log start offset indefinitely.
+        // Retention may have deleted the first records of an open transaction (`UnifiedLog.maybeIncrementFirstUnstableOffset`). If
+        // the last stable offset could be below the log start offset, a consumer's position could be reset to an out-of-range
+        // offset again and again.
         first.max(self.start_offset()).min(high_watermark)
     }
 

@@ -4,8 +4,8 @@
 //! leader's log starts beyond the end of the follower's log, the follower deletes its whole log and continues from the leader's log
 //! start offset.
 //!
-//! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log. The event is emitted before the
-//! truncation, so after a crash the log may contain more records than the event reports, but never fewer.
+//! Invariant: segments are deleted from the end backward, so a crash leaves a prefix of the log. The truncation event is emitted
+//! before any data is removed, so after a crash the log may contain more records than the event reports, but never fewer.
 //!
 //! Source: `LocalLog.truncateTo`, `truncateFullyAndStartAt`; KIP-101, KIP-279.
 //!
@@ -74,7 +74,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    /// Records a truncation for the cleaner, because the last cleaning does not cover new records that reuse the truncated offsets.
+    /// Updates the compaction state after a truncation, because new records that reuse the truncated offsets have not been cleaned.
     fn note_cut(&mut self, end: Offset) {
         self.cuts += 1;
         self.first_dirty = self.first_dirty.map(|first| first.min(end));
@@ -116,8 +116,8 @@ impl PartitionLog {
         Ok(true)
     }
 
-    /// Deletes all records and resets the log to `offset`. A follower does this when the leader no longer has the records that the
-    /// follower needs next.
+    /// Deletes all records and resets the log to `offset`. A follower resets its log when the leader no longer has the records that
+    /// the follower needs next.
     ///
     /// Afterward, the log is empty, and both its start offset and its end offset equal `offset`. If a disk operation fails, fences
     /// the log and returns the error.

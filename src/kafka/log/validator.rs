@@ -97,8 +97,8 @@ fn check_records(
 }
 
 // ANCHOR: timestamp-guard
-/// Returns whether a `CreateTime` timestamp is as close to the leader's clock as the topic requires. A record without a timestamp
-/// always passes.
+/// Returns whether a `CreateTime` timestamp differs from the leader's clock by no more than the topic allows. A record without a
+/// timestamp always passes.
 fn is_near(timestamp: Timestamp, now: Timestamp, config: &TopicConfig) -> bool {
     let behind = now.0.saturating_sub(timestamp.0);
     timestamp == Timestamp::NONE

@@ -61,7 +61,7 @@ impl QuorumMember {
                     self.become_leader(&granted, cx)
                 }
                 // The candidate waits out the election timeout, during which another candidate may win. The timeout is randomized,
-                // so no additional backoff is needed (KAFKA-18345).
+                // so the candidate needs no additional backoff (KAFKA-18345).
                 Election::Lost | Election::Open => Ok(()),
             },
             RoleState::Unattached(_) | RoleState::Leader(_) | RoleState::Follower(_) | RoleState::Resigned(_) => Ok(()),
@@ -99,12 +99,12 @@ impl QuorumMember {
         cx: &mut Context<'_>,
     ) -> Result<(), StorageError> {
         let VoteRequest { epoch, candidate, pre_vote, .. } = request;
-        // A higher epoch ends the current epoch, regardless of which server wins the election.
+        // A request with a higher epoch makes this server leave its current epoch, regardless of which server wins the election.
         if epoch > self.state.epoch {
             self.become_unattached(epoch, cx)?;
         }
-        // The request identifies the voter by node ID and directory ID. If its disk was replaced, this server has neither the log
-        // nor the vote of the intended voter, so it must not vote on that voter's behalf (KIP-853).
+        // The request identifies the voter by node ID and directory ID. If this server's disk was replaced, the server has lost the
+        // intended voter's log and stored vote, so it must not vote on that voter's behalf (KIP-853).
         let error = if epoch < self.state.epoch {
             Some(ErrorCode::FencedLeaderEpoch)
         } else if is_same(request.voter, self.me) {
@@ -251,8 +251,8 @@ impl QuorumMember {
         resigned.unconfirmed.iter().map(request).collect()
     }
 
-    /// Handles the leader's resignation. The first preferred successor starts an election immediately, and the other voters wait
-    /// for increasing backoffs.
+    /// Handles the leader's resignation. The first preferred successor starts an election immediately, and each later successor
+    /// waits longer than the previous one.
     pub(super) fn handle_end_quorum_epoch(
         &mut self,
         reply_to: ReplyTo,

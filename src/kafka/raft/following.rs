@@ -5,8 +5,8 @@
 //! leader does not respond within the fetch timeout, a voter starts an election. An observer that knows no leader discovers the
 //! leader by fetching from each voter in turn.
 //!
-//! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush too, because a record that an
-//! observer has not yet fetched may have made it a voter.
+//! Invariant: fetched records are flushed before the next fetch acknowledges them. Observers flush too, because the leader may
+//! already have added an observer to the voter set without the observer's knowledge.
 //!
 //! See KIP-595, KIP-630 and Kafka's `KafkaRaftClient.handleFetchResponse`.
 //!
@@ -67,8 +67,8 @@ impl QuorumMember {
         Some((server, request.into()))
     }
 
-    /// Returns the next voter that is not in backoff. The leader is always included, because the local log may not yet list it as a
-    /// voter.
+    /// Returns the next voter that is not in backoff. The leader is always considered, because the local log may not yet list the
+    /// leader as a voter.
     fn voter_in_turn(&self, turn: usize) -> Option<ProcessId> {
         let mut candidates = self.other_voters();
         candidates.extend(self.state.leader.filter(|leader| *leader != self.me.voter));
@@ -76,8 +76,9 @@ impl QuorumMember {
         candidates.get(turn.checked_rem(candidates.len())?).copied()
     }
 
-    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer only becomes willing to vote, because a
-    /// record that it has not yet fetched may have made it a voter whose vote is needed.
+    /// Handles the expiry of the fetch timeout. A voter starts an election. An observer does not start an election but begins to
+    /// grant votes. The observer's vote may be needed, because the leader may have added it to the voter set in a record that it
+    /// has not yet fetched.
     ///
     /// Kafka differs: Kafka's `FollowerState` never resets `hasFetchedFromLeader` after the leader has responded, and only a voter
     /// leaves that state on a timeout.
@@ -141,7 +142,7 @@ impl QuorumMember {
             self.peers.succeed(hint.leader.process());
             return Ok(());
         }
-        // The responding server knows of no newer leader, so an observer tries the next voter.
+        // The responding server does not know of a newer leader, so an observer tries the next voter.
         match &mut self.role {
             RoleState::Follower(FollowerState { next_voter, .. }) => *next_voter += 1,
             RoleState::Unattached(seeker) => seeker.next_voter += 1,

@@ -10,8 +10,8 @@
 //! See KIP-595 and Kafka's `LeaderState` and `BatchAccumulator`.
 //!
 //! Kafka differs: KIP-1166 adds the follower's high watermark to the fetch request, whereas the simulated leader tracks that value
-//! per connection. The simulated leader also advances the high watermark only after flushing, whereas a sole voter in Kafka
-//! advances it before flushing.
+//! per connection. The simulated leader also advances the high watermark only after flushing, whereas a Kafka leader that is the
+//! only voter advances it before flushing.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -38,7 +38,8 @@ pub(super) struct LeaderState {
     pub high_watermark: Option<Offset>,
     /// The voters that have not yet acknowledged this leader.
     pub unconfirmed: SortedSet<ProcessId>,
-    /// The voters that have fetched since the check-quorum timer was last reset by a majority.
+    /// The voters that have fetched since the check-quorum timer was last reset. The timer is reset whenever a majority has
+    /// fetched.
     pub fetchers: SortedSet<ProcessId>,
     pub parked: SortedMap<FollowerConnection, ParkedMetadataFetch>,
     /// The high watermark most recently sent to each follower, and the connection on which it was sent.
@@ -54,7 +55,8 @@ pub(super) struct LeaderState {
 pub struct Commit {
     /// The new high watermark. All records below this offset are committed.
     pub end: Offset,
-    /// The event that caused the notification: the commit event on the leader, or the message event on other servers.
+    /// The event that caused the notification. On the leader, the cause is the commit event. On other servers, the cause is the
+    /// arrival of the leader's message.
     pub step: Step,
 }
 
@@ -70,7 +72,8 @@ pub(super) struct ReplicaProgress {
     pub fetched_at: Instant,
     /// The leader's log end offset at the time of the replica's last fetch.
     pub leader_end_then: Offset,
-    /// Whether the replica has ever reached the log end offset that the leader had at the replica's previous fetch.
+    /// Whether the replica has ever caught up, which means that a fetch reached the leader's log end offset as of the previous
+    /// fetch.
     pub is_caught_up: bool,
 }
 
@@ -139,7 +142,8 @@ impl LeaderState {
         progress.is_caught_up && !had_caught_up
     }
 
-    /// Records that `voter` is following this leader. Returns `true` and resets the count once a majority has fetched.
+    /// Records that `voter` is following this leader. Once a majority of the voters has fetched, clears `fetchers` and returns
+    /// `true`.
     pub(super) fn note_follower(&mut self, voter: ProcessId, needed: usize) -> bool {
         self.unconfirmed.remove(&voter);
         self.fetchers.insert(voter);

@@ -77,7 +77,7 @@ impl QuorumMember {
     }
 
     /// Sends newly appended records to waiting fetches. If the records are already committed, the fetches keep waiting until the
-    /// controller has published the commit.
+    /// controller has emitted the events and sent the responses for that commit.
     pub(super) fn after_append(&mut self, cx: &mut Context<'_>) -> Result<(), StorageError> {
         if self.advance_committed_end(cx)? { Ok(()) } else { self.release_fetches(cx.latest(), cx) }
     }
@@ -141,7 +141,7 @@ impl QuorumMember {
         Self::refuse_voter_changes(leader.joining, leader.changes, cx);
     }
 
-    /// Responds to a fetch, or parks it until there are new records or a new high watermark.
+    /// Responds to a fetch, or delays the response until there are new records or a new high watermark.
     pub(super) fn handle_fetch(
         &mut self,
         from: ProcessId,
@@ -161,13 +161,13 @@ impl QuorumMember {
         if let Some(replica) = request.replica {
             let key = VoterKey { voter: replica.broker.process(), directory: replica.directory };
             if self.note_fetch(key, item.fetch_offset, cx)? && !matches!(self.role, RoleState::Leader(_)) {
-                return Ok(()); // This fetch committed the leader's own removal.
+                return Ok(()); // This fetch committed the record that removes the leader from the voter set.
             }
         }
         let follower = (from, reply_to.connection);
         let fetch = ParkedMetadataFetch { reply_to, item: *item, max_bytes: request.max_bytes };
         let RoleState::Leader(leader) = &mut self.role else { return Ok(()) };
-        // The controller must publish a commit, including its events and responses, before any observer learns of the commit.
+        // The controller must emit the events and send the responses for a commit before any observer learns of that commit.
         let must_publish_first = self.news.iter().any(|news| matches!(news, RaftNews::Committed(_)));
         let has_news = has_news_for(leader, follower, item, self.log.end());
         if (has_news && !must_publish_first) || request.max_wait.0 == 0 {
@@ -186,8 +186,8 @@ impl QuorumMember {
         let RoleState::Leader(leader) = &mut self.role else { return Ok(false) };
         let has_caught_up = leader.note_fetch(replica, offset, end, cx.mono());
         self.note_follower(replica, cx);
-        // Add the new voter before advancing the high watermark, because the voter counts toward the majority as soon as its record
-        // is appended.
+        // Add the new voter before advancing the high watermark, because the voter counts toward the majority as soon as the new
+        // voter set is appended to the log.
         if has_caught_up {
             self.admit(replica, cx)?;
         }
@@ -226,7 +226,7 @@ impl QuorumMember {
         Ok(())
     }
 
-    /// Responds to a parked fetch whose maximum wait has expired.
+    /// Responds to a delayed fetch whose maximum wait has expired.
     pub(super) fn answer_parked(&mut self, follower: FollowerConnection, cx: &mut Context<'_>) -> Result<(), StorageError> {
         let Some(fetch) = self.unpark(follower) else { return Ok(()) };
         let response = self.answer(follower, fetch, cx)?;
@@ -321,7 +321,7 @@ impl QuorumMember {
         }
     }
 
-    /// Serves a chunk of a snapshot. A snapshot fetch counts toward check quorum, just like a regular fetch.
+    /// Serves a chunk of a snapshot. A snapshot fetch counts toward the check-quorum majority, just like a regular fetch.
     pub(super) fn handle_fetch_snapshot(
         &mut self,
         from: ProcessId,

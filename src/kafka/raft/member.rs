@@ -31,7 +31,7 @@ use tribunal_model::time::{Duration, Timers};
 #[derive(Clone, Debug)]
 pub(super) struct QuorumMember {
     pub setup: Arc<RaftSetup>,
-    /// This server's node ID, plus its directory ID if voters are identified by directory.
+    /// This server's node ID, plus its directory ID if the quorum uses directory IDs to identify voters.
     pub me: VoterKey,
     /// The quorum state, which matches the copy on disk.
     pub state: QuorumState,
@@ -59,7 +59,7 @@ pub(super) enum RoleState {
     Resigned(ResignedState),
 }
 
-/// The state of a server that knows no leader. An observer in this state queries each voter in turn.
+/// The state of a server that does not know the current leader. An observer in this state queries each voter in turn.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct UnattachedState {
     pub next_voter: usize,
@@ -104,7 +104,7 @@ pub(super) enum RaftTimer {
     CheckQuorum,
     /// Fires when the linger time of the buffered records expires.
     Write,
-    /// Fires when the maximum wait of a parked fetch expires.
+    /// Fires when the maximum wait of a delayed fetch expires.
     Parked(FollowerConnection),
     /// Fires when a voter change times out.
     VoterChange,
@@ -147,8 +147,8 @@ impl QuorumMember {
         let mut log = MetadataLog::open(initial, &setup.config, setup.variants.folder_sync, cx)?;
         log.flush(cx)?; // Persist unflushed records from the previous incarnation before other servers see them.
         let last_epoch = log.log_length().0.unwrap_or_default();
-        // The quorum state file was lost or is older than the log. The log's last epoch has already had a leader, so a vote in that
-        // epoch has no effect (`QuorumState.initialize`).
+        // The quorum state file was lost or is older than the log. A leader was already elected for the log's last epoch, so
+        // another vote in that epoch cannot change the outcome (`QuorumState.initialize`).
         if state.epoch < last_epoch {
             state = QuorumState { epoch: last_epoch, leader: None, voted_for: None };
         }
@@ -364,8 +364,8 @@ impl QuorumMember {
         Ok(true)
     }
 
-    /// Starts the election timer with a random duration between one and two times the configured timeout. When randomness is off,
-    /// the first voter gets the shortest timeout.
+    /// Starts the election timer with a random duration between one and two times the configured timeout. If the simulation runs
+    /// without randomness, the first voter gets the shortest timeout.
     pub(super) fn arm_election_timer(&mut self, cx: &mut Context<'_>) {
         // Observers never start elections. However, a leader that was removed from the voter set needs the timeout to leave the
         // Resigned role.
@@ -414,8 +414,8 @@ impl QuorumMember {
     pub(super) fn wants_snapshot(&self) -> bool {
         let covered = self.log.newest_snapshot().map_or(Offset::ZERO, |newest| newest.end);
         let is_large = self.log.new_bytes() >= self.setup.config.snapshot_record_bytes;
-        // The size threshold limits how much log a restart must replay (KIP-630). The time threshold ensures that an idle cluster
-        // also gets snapshots (KIP-876).
+        // The size threshold limits how much of the log a server must replay after a restart (KIP-630). The time threshold ensures
+        // that an idle cluster also gets snapshots (KIP-876).
         self.high_watermark > covered && (is_large || self.is_snapshot_due)
     }
 

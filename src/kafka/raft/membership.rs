@@ -6,12 +6,13 @@
 //! replicates the log as an observer and is added once it has caught up.
 //!
 //! Invariant (with `reconfig-guard = on`): the leader appends a change only after it has committed a record in its own epoch and
-//! all earlier changes are committed. This rule ensures that any old majority overlaps any new majority. With the guard off,
-//! neither condition is enforced, as in Raft's original description of single-server changes.
+//! all earlier changes are committed. This rule ensures that any old majority overlaps any new majority. With
+//! `reconfig-guard = off`, the leader can change the voter set without waiting for either commit, as in Raft's original description
+//! of single-server changes.
 //!
 //! As in Kafka, the leader should not be removed from a quorum of only two voters. If the leader fails before the removal is
-//! replicated, its own log says that it is no longer a voter, and the other voter cannot win an election without its vote. Raft
-//! itself would still allow the removed leader to be elected.
+//! replicated, the former leader is no longer a voter according to its own log. The other voter cannot win an election without the
+//! former leader's vote. Raft itself would still allow the removed leader to be elected.
 //!
 //! See KIP-853, Ongaro's 2015 note on committing a record in the leader's own epoch, and Kafka's `AddVoterHandler`,
 //! `RemoveVoterHandler` and `UpdateVoterHandler`.
@@ -20,10 +21,11 @@
 //! KIP and waits for up to `controller.quorum.request.timeout.ms`. Kafka also asks the new voter for its supported versions, but
 //! the simulator has only one version.
 //!
-//! Simulated voters never send UpdateRaftVoter automatically. A Kafka voter sends that request, at most once every three fetch
-//! timeouts, while its entry in the voter set lacks its listeners or its supported `kraft.version`. A simulated entry contains only
-//! the node ID and directory ID, which are correct from the start. An operator cannot upgrade `kraft.version` in the simulator. The
-//! `voter-uuid` variant takes its place and is fixed for the lifetime of the cluster.
+//! Simulated voters never send UpdateRaftVoter automatically. A Kafka voter sends UpdateRaftVoter if the voter set does not list
+//! the voter's listeners or supported `kraft.version`. Kafka waits at least three fetch timeouts between these requests. In the
+//! simulator, a voter's entry contains only the node ID and directory ID, which are correct from the start. An operator cannot
+//! upgrade `kraft.version` in the simulator. The `voter-uuid` variant replaces `kraft.version` and is fixed for the lifetime of the
+//! cluster.
 
 use super::leader::{ChangeKind, JoiningVoter, VoterChange};
 use super::member::{QuorumMember, RaftTimer, RoleState};
@@ -67,7 +69,7 @@ impl QuorumMember {
         //
         // Kafka differs: Kafka also requires the replica to have fetched within the last hour (`LeaderState.isReplicaCaughtUp`).
         let ready = leader.replicas.iter().find(|(key, progress)| fits(key) && progress.is_caught_up).map(|(key, _)| *key);
-        // A second request can get this far only when the guard is off.
+        // A second concurrent AddRaftVoter request can reach this point only with `reconfig-guard = off`.
         if let Some(old) = leader.joining.replace(JoiningVoter { voter: new_voter, reply_to, trail: cx.trail() }) {
             cx.reply(old.reply_to, answer(ChangeKind::Add, Some(ErrorCode::RequestTimedOut)));
         }
@@ -86,8 +88,7 @@ impl QuorumMember {
             joining.voter.voter == replica.voter && (directory.is_none() || directory == replica.directory)
         };
         let Some(joining) = leader.joining.take_if(fits) else { return Ok(()) };
-        // The fetch is the immediate cause of the change, but the change belongs to the operation that the AddRaftVoter request
-        // started.
+        // In the trace, record the fetch as the immediate cause of the voter change, and the AddRaftVoter request as its origin.
         let here = cx.trail();
         cx.resume(Trail { cause: here.cause, origin: joining.trail.origin });
         cx.emit(RaftFact::VoterCaughtUp { voter: replica });
@@ -152,7 +153,7 @@ impl QuorumMember {
             return None;
         }
         let newest = self.log.voters().offset;
-        // The initial voter set at offset 0 was never appended, so it does not need to be committed.
+        // The initial voter set at offset 0 was never appended to the log, so it does not need to be committed.
         let is_uncommitted = leader.high_watermark.is_none_or(|end| newest > Offset::ZERO && newest >= end);
         let is_under_way = leader.joining.is_some() || !leader.changes.is_empty();
         (is_uncommitted || is_under_way).then_some(ErrorCode::RequestTimedOut)

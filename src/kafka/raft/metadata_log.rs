@@ -103,8 +103,8 @@ impl MetadataLog {
                 why: format!("it begins at {first}, where no snapshot ends"),
             });
         }
-        // The log start offset is derived from the snapshots rather than stored. The whole log is kept after the first snapshot.
-        // After the second snapshot, the log starts at the end offset of the older snapshot.
+        // The log start offset is derived from the snapshots rather than stored. While only one snapshot exists, the whole log is
+        // kept. Once a second snapshot exists, the log starts at the end offset of the older snapshot.
         let is_trimmed = first > Offset::ZERO || snapshots.len() >= SNAPSHOTS_KEPT;
         let start = oldest.filter(|_| is_trimmed).map_or(first, |id| id.end);
         if start > first {
@@ -301,8 +301,8 @@ impl MetadataLog {
             Some((_, end)) => end,
             None => self.start,
         };
-        // A majority had these records, so every elected leader must have them. Continuing would spread the data loss
-        // (`KafkaMetadataLog.truncateTo`).
+        // A majority had these records, so every elected leader must have them. Truncating these committed records would spread the
+        // data loss to this server (`KafkaMetadataLog.truncateTo`).
         if to < committed {
             let why = format!("its leader wants it cut to {to}, and all below {committed} was committed");
             return Err(StorageError::Corrupt { what: "metadata log", why });

@@ -18,9 +18,9 @@
 //! an offset acknowledges every record below that offset. Each fetch also includes the epoch of the sender's last record. If the
 //! logs have diverged, the leader returns the point of divergence, and the sender truncates its log and fetches again.
 //!
-//! A record is committed only when a majority of the voters has flushed the log through that record and through at least one record
-//! from the leader's own epoch. The *high watermark* is the offset after the last committed record. No server ever truncates its
-//! log below the high watermark that it knows.
+//! A record is committed only when a majority of the voters has flushed both that record and at least one record from the current
+//! leader's epoch. The *high watermark* is the offset after the last committed record. No server ever truncates its log below its
+//! last known high watermark.
 //!
 //! # Snapshots and voter changes
 //!

@@ -32,8 +32,8 @@
 //!
 //! See KIP-595, KIP-853, KIP-996 and Kafka's `QuorumState`.
 //!
-//! Kafka differs: a Kafka voter that knows no leader queries the bootstrap servers. A simulated voter discovers the leader from a
-//! BeginQuorumEpoch request or from the responses to its pre-vote.
+//! Kafka differs: a Kafka voter that does not know the leader queries the bootstrap servers. A simulated voter discovers the leader
+//! from a BeginQuorumEpoch request or from the responses to its pre-vote.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -196,7 +196,7 @@ impl RaftNode {
         self.act(cx, |member, cx| member.write_snapshot(end, records, cx));
     }
 
-    /// Runs `act`, sends any resulting requests and collects the resulting notifications.
+    /// Calls the `act` closure, and then sends any resulting requests and collects the resulting notifications.
     fn act(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut QuorumMember, &mut Context<'_>) -> Result<(), StorageError>) {
         let Some(member) = &mut self.member else { return };
         let done = act(member, cx).and_then(|()| member.send_requests(cx));

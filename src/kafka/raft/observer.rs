@@ -9,8 +9,8 @@
 //! observer does not flush fetched records, so it fetches them again if they are lost in a power failure.
 //!
 //! Invariant: the high watermark never decreases and never exceeds the local log end offset, and no record below the high watermark
-//! is truncated. Records are delivered to the broker in order and once per incarnation. A record is delivered only if it is below a
-//! high watermark received from a leader during the current incarnation.
+//! is truncated. Records are delivered to the broker in order, and each record is delivered once per broker incarnation. A record
+//! is delivered only if it is below a high watermark received from a leader during the current incarnation.
 //!
 //! See KIP-595 (observers) and Kafka's `KafkaRaftClient`.
 //!

@@ -30,8 +30,8 @@ pub enum RaftNews {
         /// The epoch in which this server was the leader.
         epoch: LeaderEpoch,
     },
-    /// The high watermark advanced. The controller publishes the results that were waiting for the commit, and then calls
-    /// [`super::RaftNode::release_fetches`].
+    /// The high watermark advanced. The controller emits the events and sends the responses that were waiting for the commit, and
+    /// then calls [`super::RaftNode::release_fetches`].
     Committed(Commit),
     /// The records below `end` are available only from [`super::RaftNode::snapshot`]. The snapshot replaces all previously applied
     /// metadata.

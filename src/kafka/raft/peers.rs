@@ -53,8 +53,8 @@ impl QuorumPeers {
         correlation
     }
 
-    /// Returns whether a request to `peer` has timed out, even if it was sent in an earlier role. Later requests on the same
-    /// connection would also be lost, which is why Kafka's `NetworkClient` closes such a connection.
+    /// Returns whether a request to `peer` has timed out, even if it was sent in an earlier role. After a timeout, later requests
+    /// on the same connection would also be lost, which is why Kafka's `NetworkClient` closes such a connection.
     pub(super) fn is_unresponsive(&self, peer: ProcessId, now: Instant, timeout: Duration) -> bool {
         self.silent.get(&peer).is_some_and(|since| since.plus(timeout) <= now)
     }

@@ -1,8 +1,8 @@
 //! Pure functions for quorum decisions.
 //!
-//! These functions compute the offset replicated to a majority, decide elections, compare logs and stagger the successors of a
-//! leader that has resigned. Raft's safety relies on the fact that any two majorities of the same voter set have at least one voter
-//! in common.
+//! These functions compute the offset replicated to a majority, decide elections, compare logs and stagger the elections that
+//! follow a leader's resignation. Raft's safety relies on the fact that any two majorities of the same voter set have at least one
+//! voter in common.
 //!
 //! Invariant: the committed end offset is the largest offset that more than half of the voters have reached. The computed offset
 //! can decrease if a voter's log shrinks, so the caller must keep its high watermark from decreasing (see [`super::leader`]).
@@ -25,7 +25,8 @@ pub fn majority(voters: usize) -> usize {
 pub fn held_by_majority(mut ends: Vec<Offset>) -> Option<Offset> {
     let majority = majority(ends.len());
     ends.sort_unstable_by(|one, other| other.cmp(one));
-    // The longest logs form a majority, and the shortest of those logs determines the offset.
+    // Sorted from longest to shortest, the first `majority` logs form a quorum. The shortest log in that quorum determines the
+    // offset.
     ends.get(majority - 1).copied()
 }
 
@@ -78,7 +79,7 @@ pub fn is_up_to_date(candidate: LogLength, voter: LogLength) -> bool {
 }
 
 /// Returns the delay before the successor at zero-based `index` starts an election after the leader resigns. The first successor
-/// does not wait. The delay then doubles with each position, up to `longest`.
+/// does not wait. The delay then doubles with each position in the successor list, up to `longest`.
 #[must_use]
 pub fn successor_backoff(index: usize, successors: usize, longest: Duration) -> Duration {
     let Some(doublings) = index.checked_sub(1) else { return Duration::ZERO };

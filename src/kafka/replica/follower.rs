@@ -4,8 +4,8 @@
 //! its high watermark trails the leader's by one fetch. If the follower has records that the leader does not have, the follower
 //! truncates its log to the point where the two logs diverge.
 //!
-//! Invariant: a follower's high watermark never exceeds its log end offset. A follower changes its log only in response to a fetch
-//! from its current leader epoch.
+//! Invariant: a follower's high watermark never exceeds its log end offset. A follower changes its log only when it receives the
+//! response to a fetch that it sent in its current leader epoch.
 //!
 //! Source: KIP-101, KIP-279, KIP-595 (truncation based on the Fetch response); Kafka's `ReplicaFetcherThread` and
 //! `AbstractFetcherThread.getOffsetTruncationState`.
@@ -40,8 +40,8 @@ pub struct LeaderOffsets {
 }
 
 impl Partition {
-    /// Appends fetched batches and applies the leader's high watermark and log start offset. Returns the high watermark event if
-    /// the high watermark changed.
+    /// Appends fetched batches and applies the leader's high watermark and log start offset. If the high watermark changed, returns
+    /// the event that reported the change.
     ///
     /// Returns NOT_LEADER_OR_FOLLOWER if this replica is not a follower. Returns CORRUPT_MESSAGE if a batch has a later epoch than
     /// the leader, which can happen because the CRC does not cover the epoch (KAFKA-18723). Errors from the log are passed through.
@@ -102,18 +102,18 @@ impl Partition {
     ///
     /// The leader has responded with its largest epoch that does not exceed the follower's last epoch, and with that epoch's end
     /// offset. If this replica has the same epoch, the logs agree up to the lower of the two end offsets. Otherwise, the replica
-    /// truncates to the end of its own next older epoch and repeats the check with the next fetch (KIP-279).
+    /// truncates to the end of the closest older epoch in its own log and repeats the check with the next fetch (KIP-279).
     ///
     /// Returns `true` if the divergence point has been found and no further check is needed.
     pub fn truncate_to_divergence(&mut self, leaders: DivergingEpoch, cx: &mut Context<'_>) -> bool {
         assert!(matches!(self.role, Role::Follower(_)), "only a follower may truncate to match the leader");
         let end = self.log.end_offset();
         let (to, is_shared) = match self.end_offset_for_epoch(leaders.epoch) {
-            // Both logs contain this epoch, and a single leader wrote its records, so the shorter range is a prefix of the longer
-            // range.
+            // Both logs contain this epoch, and a single leader wrote all of the epoch's records, so the logs agree up to the lower
+            // of the two end offsets.
             Some((epoch, own_end)) if epoch == leaders.epoch => (own_end.min(leaders.end_offset), true),
-            // This log lacks the leader's epoch, and the leader lacks this log's later epochs. Remove those later epochs and check
-            // the older epoch next.
+            // This log does not contain the epoch that the leader reported, and the leader's log does not contain this log's later
+            // epochs. Remove the records of those later epochs, and check the preceding epoch with the next fetch.
             Some((_, own_end)) => (own_end, false),
             // The log has no older epoch to compare, so use the leader's end offset.
             None => (leaders.end_offset, true),
@@ -186,9 +186,9 @@ impl Partition {
     /// Truncates the log based on the end offset that the leader reported for the follower's last epoch. Returns `true` if the
     /// follower may start fetching. Otherwise, the follower must repeat the request for the epoch of its new last record.
     ///
-    /// Under KIP-101, the leader reports the start offset of its first larger epoch, and the follower truncates to that offset
-    /// without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had the requested
-    /// epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
+    /// Under KIP-101, the leader reports the start offset of its first epoch after the requested epoch, and the follower truncates
+    /// to that offset without checking the epochs of its earlier records. The logs can therefore diverge if the leader never had
+    /// the requested epoch. If the leader cannot report an end offset at all, the follower truncates to its own high watermark.
     pub fn truncate_to_end_of_epoch(&mut self, answer: Option<DivergingEpoch>, cx: &mut Context<'_>) -> bool {
         // Without a common epoch, only the records below the high watermark are known to be on the leader. A follower's high
         // watermark may lag, so this truncation can delete committed records (KAFKA-7415).

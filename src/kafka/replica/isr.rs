@@ -1,8 +1,8 @@
 //! Shrinks and expands the set of in-sync replicas (ISR).
 //!
 //! The leader proposes to add a follower that has caught up, and to remove a follower that has fallen behind. Only the controller
-//! can commit the change. Until the leader knows the outcome, it must allow for both the old and the new ISR, so the high watermark
-//! waits for their union, which is called the maximal ISR.
+//! can commit the change. Until the leader knows the outcome, either the old or the new ISR may be in effect. The leader therefore
+//! computes the high watermark over the union of both sets, which is called the maximal ISR.
 //!
 //! ```text
 //!   committed {1,2}  ── propose {1,2,3} ──►  in flight: maximal {1,2,3}  ── accepted ──►  committed {1,2,3}
@@ -10,8 +10,8 @@
 //! ```
 //!
 //! A proposal and its maximal ISR stay in effect until the outcome is certain. Otherwise, the high watermark could advance past
-//! records that an electable replica does not have. The leader withdraws a proposal only after an error that guarantees that the
-//! controller's state is unchanged and matches the leader's state. After any other error, the proposal stays pending until a retry
+//! records that an electable replica does not have. The leader withdraws a proposal only if the error code guarantees that the
+//! controller still has the same partition state as the leader. After any other error, the proposal stays pending until a retry
 //! succeeds or newer metadata arrives.
 //!
 //! Invariant: at most one proposal is in flight, and the maximal ISR is the union of the committed ISR and the proposed ISR.
@@ -33,7 +33,7 @@ use tribunal_model::time::Instant;
 /// A leader's view of the ISR.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Isr {
-    /// The latest ISR that this leader knows the controller has committed.
+    /// The latest ISR that the controller has committed, as far as this leader knows.
     pub committed: BrokerSet,
     /// The proposed ISR, if the outcome of a proposal is still unknown.
     pub proposed: Option<BrokerSet>,
@@ -52,7 +52,7 @@ impl Isr {
         self.proposed.map_or(self.committed, |proposed| self.committed.union(proposed))
     }
 
-    /// Returns the replicas that the high watermark waits for under the given rule.
+    /// Returns the replicas that must have a record before the high watermark can pass it, according to `rule`.
     pub(super) fn counted(&self, rule: HwIsr) -> BrokerSet {
         match rule {
             HwIsr::Committed => self.committed,
@@ -90,7 +90,7 @@ impl Proposal {
 /// The result of handling the controller's response to a proposal.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Answered {
-    /// The high watermark event, if the high watermark advanced.
+    /// The event that reported the new high watermark, if the high watermark advanced.
     pub high_watermark: Option<Step>,
     /// Whether the proposal must be resent.
     pub retry: bool,
@@ -106,8 +106,8 @@ impl Partition {
     /// Tests: `tests/machines/golden/replica/joining_the_isr_needs_the_epoch_start.script`.
     pub(super) fn propose_expansion(&mut self, broker: BrokerId, members: &Membership, cx: &mut Context<'_>) -> Option<Proposal> {
         let Role::Leader(leader) = &self.role else { return None };
-        // Allow only one proposal at a time, because a second proposal would use the partition epoch that the first is about to
-        // replace (KIP-497).
+        // Allow only one proposal at a time, because a second proposal would be based on a partition epoch that the first proposal
+        // is about to increment (KIP-497).
         if leader.isr.proposed.is_some() || leader.isr.committed.contains(broker) {
             return None;
         }
@@ -202,8 +202,8 @@ impl Partition {
         let Role::Leader(leader) = &mut self.role else { return Answered::default() };
         // Only INELIGIBLE_REPLICA guarantees that the controller's state is unchanged.
         let is_unchanged = code == ErrorCode::IneligibleReplica;
-        // After these errors, the metadata log will deliver the new state. Until then, the high watermark keeps waiting for the
-        // proposed ISR.
+        // After these errors, the metadata log will deliver the new state. Until the new state arrives, the leader keeps including
+        // the proposed ISR members when it computes the high watermark.
         let is_outdated = matches!(
             code,
             ErrorCode::UnknownTopicOrPartition
@@ -253,8 +253,8 @@ impl Partition {
 }
 
 impl Leader {
-    /// Returns the broker epoch to include in a proposal. This is the registered epoch for the leader, and the epoch from the
-    /// latest fetch for a follower.
+    /// Returns the broker epoch to include in a proposal. The leader uses its own registered broker epoch. For a follower, the
+    /// leader uses the broker epoch from that follower's latest fetch.
     fn fetched_epoch(&self, broker: BrokerId, me: BrokerId, members: &Membership) -> Option<BrokerEpoch> {
         if broker == me { members.registered_epoch(me) } else { self.follower(broker)?.broker_epoch }
     }

@@ -62,14 +62,15 @@ pub struct Appended {
     pub log_append_time: Option<Timestamp>,
     /// The event that reported the append.
     pub event: Step,
-    /// The high watermark event, if the append was committed immediately because the leader is the only member of the maximal ISR.
+    /// The event that reported the new high watermark, if the append was committed immediately. An append is committed immediately
+    /// if the leader is the only member of the maximal ISR.
     pub high_watermark: Option<Step>,
 }
 
 /// The result of recording a follower's fetch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// The high watermark event, if the high watermark advanced.
+    /// The event that reported the new high watermark, if the high watermark advanced.
     pub high_watermark: Option<Step>,
     /// The ISR to propose to the controller, if the follower has caught up.
     pub proposal: Option<Proposal>,
@@ -77,7 +78,7 @@ pub struct Progress {
     pub log_start_moved: bool,
 }
 
-/// The replication rules that an experiment can replace.
+/// The replication functions that users can replace with their own implementations.
 #[derive(Clone, Copy, Debug)]
 pub struct Rules {
     /// Computes the high watermark from the leader's log end offset, the followers' progress and the set of followers to wait for.
@@ -110,9 +111,10 @@ impl Partition {
     /// Advances the high watermark to the lowest log end offset in the maximal ISR. Returns the event if the high watermark
     /// advanced.
     ///
-    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR, because that replica could
-    /// otherwise chase the high watermark forever. The high watermark does not advance while the committed ISR is smaller than
-    /// `min.insync.replicas` (KAFKA-15583), which guarantees that eligible leader replicas (KIP-966) have all committed records.
+    /// The high watermark also waits for any caught-up replica that is eligible to join the ISR, because that replica might
+    /// otherwise never reach the advancing high watermark. The high watermark does not advance while the committed ISR is smaller
+    /// than `min.insync.replicas` (KAFKA-15583), which guarantees that eligible leader replicas (KIP-966) have all committed
+    /// records.
     pub fn advance_high_watermark(&mut self, members: &Membership, cx: &mut Context<'_>) -> Option<Step> {
         let Role::Leader(leader) = &self.role else { return None };
         let variants = &self.setup.variants;
@@ -156,8 +158,8 @@ impl Partition {
         let appended = self.log.append_as_leader(batch, epoch, cx);
         let appended = appended.map_err(|code| self.refuse(code, cx))?;
         let event = cx.latest();
-        // If the leader is the only replica or the only ISR member, commit the records now, because no follower fetch may arrive to
-        // trigger the commit.
+        // If the leader is the only replica or the only ISR member, commit the records now, because there may never be a follower
+        // fetch to trigger the commit.
         let high_watermark = self.advance_high_watermark(members, cx);
         Ok(Appended { event, base: appended.base, last: appended.last, log_append_time: appended.log_append_time, high_watermark })
     }
@@ -250,8 +252,8 @@ impl Leader {
     /// previous epoch keeps the progress of its followers.
     ///
     /// Kafka differs: if a Kafka broker learns of several epochs at once and leads both the first and the last, it keeps the
-    /// follower progress even if another broker led in between (`Replica.resetReplicaState`). A follower that truncated its log for
-    /// the intermediate leader is then credited with records that it no longer has.
+    /// follower progress even if another broker led in between (`Replica.resetReplicaState`). If a follower truncated its log to
+    /// match the intermediate leader, Kafka then assumes that the follower still has the truncated records.
     pub(super) fn new(me: BrokerId, now: &PartitionFacts, end: Offset, before: Option<&Self>, at: Instant) -> Self {
         let followers = now.replicas.iter().filter(|replica| **replica != me);
         let followers = followers.map(|broker| {
@@ -319,9 +321,9 @@ impl FollowerProgress {
 
     /// Records a fetch at offset `end`.
     ///
-    /// The follower is caught up now if it has reached the leader's log end offset. If the follower has only reached the offset at
-    /// which the leader's log ended during the previous fetch, it counts as caught up at the time of that fetch. This rule prevents
-    /// a steady stream of appends from making a healthy follower appear to lag.
+    /// The follower counts as caught up at the current time if it has reached the leader's log end offset. If the follower has only
+    /// reached the offset at which the leader's log ended during the previous fetch, it counts as caught up at the time of that
+    /// fetch. This rule prevents a steady stream of appends from making a healthy follower appear to lag.
     fn note_fetch(&mut self, end: Offset, leader_end: Offset, epoch: Option<BrokerEpoch>, now: Instant) {
         if end >= leader_end {
             self.caught_up_at = self.caught_up_at.max(Some(now));
@@ -341,10 +343,11 @@ impl FollowerProgress {
     }
 
     /// Returns whether the follower is eligible to join the ISR. The broker must be registered and unfenced (KIP-841), and must
-    /// fetch with its current broker epoch (KIP-903). The older variants are less strict.
+    /// fetch with its current broker epoch (KIP-903). The older values of `isr-eligibility` are less strict.
     ///
     /// Kafka differs: Kafka also accepts a fetch without a broker epoch, for compatibility with brokers that predate KIP-903. In
-    /// the simulator, every broker sends its epoch as soon as it has registered, and earlier fetches do not qualify.
+    /// the simulator, every broker sends its epoch as soon as it has registered, and a fetch sent before the registration does not
+    /// make the follower eligible.
     pub(super) fn may_join(&self, members: &Membership, eligibility: IsrEligibility) -> bool {
         match eligibility {
             IsrEligibility::Any => true,

@@ -10,7 +10,7 @@
 //! member can therefore become the leader without losing a committed record.
 //!
 //! When a follower falls behind or catches up, the leader asks the controller to change the ISR. While that request is pending, the
-//! high watermark waits for the maximal ISR, which is the union of the old and the proposed ISR.
+//! leader computes the high watermark over the maximal ISR, which is the union of the old and the proposed ISR.
 //!
 //! After a leader change, a follower may have uncommitted records that the new leader does not have. The follower and the leader
 //! compare leader epochs to find where their logs diverge, and the follower truncates its log at that offset before it fetches more
@@ -107,8 +107,8 @@
 //! * [`purgatory`] holds delayed requests, such as Produce and Fetch requests.
 //! * [`partitions`] stores all replicas of one broker.
 //!
-//! Tests: golden scripts in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. The checks verify the
-//! invariants under `scenarios/chaos/storm.toml`.
+//! Tests: golden scripts in `tests/machines/golden/replica`, `tests/machines/golden/replica-cluster`. The simulator's checks verify
+//! the invariants during runs of `scenarios/chaos/storm.toml`.
 
 pub mod follower;
 pub mod isr;
@@ -139,8 +139,8 @@ pub struct ReplicaSetup {
     pub me: BrokerId,
     /// The value of `replica.lag.time.max.ms`.
     pub lag_time_max: Duration,
-    /// The variants that select historical Kafka behavior. If the variants change while the broker is running, every replica
-    /// receives a new setup.
+    /// The variants, which are switches that select the behavior of older Kafka versions. If the variants change while the broker
+    /// is running, every replica receives a new `ReplicaSetup`.
     pub variants: Variants,
     pub rules: Rules,
 }

@@ -66,7 +66,7 @@ pub struct RoleChange {
     pub announced: Option<Step>,
     /// Whether the replica has lost the leadership, in which case delayed Produce requests can no longer succeed.
     pub stopped_leading: bool,
-    /// The high watermark event, if the high watermark also advanced.
+    /// The event that reported the new high watermark, if the high watermark also advanced.
     pub high_watermark: Option<Step>,
 }
 
@@ -145,8 +145,8 @@ impl Partition {
         };
         let is_new_epoch = self.epoch != Some(now.epoch);
         assert!(is_new_epoch || !stopped_leading, "a leader can become a follower only in a new epoch");
-        // Always adopt the metadata, because a reassignment may have changed the replicas. Fetching restarts only in a new epoch,
-        // even if the leader is the same broker (`Partition.makeFollower`).
+        // Always apply the new partition state, because a reassignment may have changed the replicas. Fetching restarts only when
+        // the leader epoch changes, regardless of whether the leader is a different broker (`Partition.makeFollower`).
         self.adopt(now);
         if !is_new_epoch {
             return RoleChange::default();
@@ -318,7 +318,7 @@ impl Partition {
     /// Applies metadata that changes the ISR or the replicas without changing the leader epoch.
     ///
     /// Kafka differs: if the AlterPartition response arrives before the metadata record for the same change, Kafka still applies
-    /// the record, which discards any newer in-flight proposal and its maximal ISR. This implementation ignores a record whose
+    /// the record and thereby discards any newer in-flight proposal and its maximal ISR. This implementation ignores a record whose
     /// partition epoch it has already seen.
     fn follow_metadata_as_leader(&mut self, now: &PartitionFacts, members: &Membership, cx: &mut Context<'_>) -> RoleChange {
         if now.partition_epoch == self.partition_epoch {

@@ -4,13 +4,14 @@
 //! waits for the followers to advance their log start offsets.
 //!
 //! An append completes the follower fetches for its partition. An advance of the high watermark completes Produce requests and
-//! consumer fetches. Follower fetches keep waiting in that case, so a follower learns the new high watermark only when records
-//! arrive or its fetch times out (KAFKA-9952). A role change completes requests of every kind.
+//! consumer fetches. An advance of the high watermark does not complete follower fetches, so a follower learns the new high
+//! watermark only when records arrive or its fetch times out (KAFKA-9952). A role change completes requests of every kind.
 //!
 //! The purgatory stores the requests, and each partition stores lists of their IDs ([`Waiting`]). The requests and the lists are
 //! always updated together.
 //!
-//! Invariant: a delayed request is listed in every partition that it is waiting on, and gets exactly one response.
+//! Invariant: a delayed request appears in the `Waiting` lists of every partition that it depends on, and gets exactly one
+//! response.
 //!
 //! Source: Kafka's `DelayedProduce`, `DelayedFetch`, `DelayedDeleteRecords`.
 
@@ -63,7 +64,7 @@ pub struct ParkedProduce {
     pub reply_to: ReplyTo,
     /// Whether the request is a WriteTxnMarkers request.
     pub is_markers: bool,
-    /// The response so far. For a pending partition, the entry holds the result to return on success.
+    /// The partially built response. The entry for a pending partition holds the result to return if the records are committed.
     pub answer: Vec<ProducedPartition>,
     pub open: Vec<OpenProduce>,
 }
@@ -89,14 +90,14 @@ pub struct OpenProduce {
     pub last: Offset,
 }
 
-/// A DeleteRecords request that the leader has applied but some followers have not.
+/// A DeleteRecords request that is waiting for some followers to delete records that the leader has already deleted.
 #[derive(Clone, Debug)]
 pub struct ParkedDelete {
     pub reply_to: ReplyTo,
-    /// The response so far.
+    /// The partially built response.
     pub answer: Vec<(NamedPartition, Result<Offset, ErrorCode>)>,
     pub open: Vec<OpenDelete>,
-    /// The partitions that list this request as waiting.
+    /// The partitions whose `Waiting` lists contain this request.
     pub waited: Vec<TopicPartition>,
 }
 
@@ -218,7 +219,7 @@ impl Purgatory {
         Some(produce)
     }
 
-    /// Removes the next request that has timed out and returns it with the trail of events that caused it.
+    /// Removes the next request that has timed out and returns it together with the `Trail` that records its cause.
     pub fn pop_expired(&mut self, now: Instant, partitions: &mut Partitions) -> Option<(Expired, Trail)> {
         let (id, trail) = self.timers.pop_due(now)?;
         let fetch = self.take_fetch(id, partitions).map(Expired::Fetch);

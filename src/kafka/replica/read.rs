@@ -30,8 +30,8 @@ use tribunal_model::time::Timestamp;
 pub enum Reader {
     /// A consumer that reads from the leader, up to the high watermark.
     ///
-    /// Kafka differs: Kafka also lets a consumer without a rack read from a follower. In practice, only clients that do not support
-    /// leader epochs do so.
+    /// Kafka differs: Kafka also lets a consumer without a rack read from a follower. In practice, such reads come only from
+    /// clients that do not support leader epochs.
     Consumer,
     /// A consumer that may read from any replica, up to that replica's high watermark (KIP-392).
     ConsumerWithRack,
@@ -121,7 +121,8 @@ impl Partition {
         self.log.last_stable_offset(self.high_watermark)
     }
 
-    /// Emits an event when an open transaction holds the last stable offset at a new position below the high watermark.
+    /// Emits an event if an open transaction keeps the last stable offset below the high watermark and that offset has not been
+    /// reported yet.
     pub(super) fn tell_stable_offset(&mut self, cx: &mut Context<'_>) {
         let stable = self.last_stable_offset();
         if self.is_leader() && stable != self.high_watermark && self.held_at != Some(stable) {
@@ -196,7 +197,7 @@ impl Partition {
     }
     // ANCHOR_END: read
 
-    /// Looks up an offset by timestamp or by position, for a consumer or a follower.
+    /// Looks up an offset by timestamp or by a special value such as earliest or latest, for a consumer or a follower.
     ///
     /// Returns OFFSET_NOT_AVAILABLE while a new leader's high watermark is below the start of its epoch, because the result could
     /// be lower than an offset that consumers have already read (KIP-207). Also returns the errors of [`Partition::leading`].
@@ -242,8 +243,8 @@ impl Partition {
     }
 
     /// Computes the result of an OffsetForLeaderEpoch request, normally with [`Partition::shared_epoch`]. With
-    /// `truncation = kip-101`, returns the start offset of the first larger epoch, even if this log never contained the requested
-    /// epoch.
+    /// `truncation = kip-101`, returns the start offset of the first epoch after the requested epoch, even if this log never
+    /// contained the requested epoch.
     ///
     /// Source: KIP-101; Kafka 1.1's `LeaderEpochFileCache.endOffsetFor`.
     #[must_use]

@@ -21,7 +21,7 @@ use tribunal_model::time::Instant;
 #[derive(Clone, Copy, Debug)]
 struct Applied {
     next_action: NextAction,
-    /// The high watermark event, if the high watermark changed.
+    /// The event that reported the new high watermark, if the high watermark changed.
     high_watermark: Option<Step>,
 }
 
@@ -183,8 +183,8 @@ fn apply_epoch_end(replica: &mut Partition, part: &EndOffset, cx: &mut Context<'
 /// any other follower requests the leader's log start offset.
 fn apply_leader_end(replica: &mut Partition, part: &ListedOffset, cx: &mut Context<'_>) -> Applied {
     Applied::then(match (part.error, part.offset) {
-        // A follower can be ahead of the leader after an unclean leader election. Earlier records may differ too, but Kafka accepts
-        // that risk (`AbstractFetcherThread.fetchOffsetAndTruncate`).
+        // A follower can be ahead of the leader after an unclean leader election. The two logs may also differ below the leader's
+        // log end offset, but Kafka accepts that risk (`AbstractFetcherThread.fetchOffsetAndTruncate`).
         (None, Some(leader_end)) if leader_end < replica.log().end_offset() => {
             replica.truncate_to_leader_end(leader_end, cx);
             NextAction::Request(RequestKind::Batches)
@@ -195,8 +195,8 @@ fn apply_leader_end(replica: &mut Partition, part: &ListedOffset, cx: &mut Conte
     })
 }
 
-/// Applies the leader's log start offset. If the follower's log ends before that offset, the follower resets its log to that
-/// offset.
+/// Applies the leader's log start offset. If the follower's log ends before that offset, the follower deletes its records and
+/// restarts its log there.
 fn apply_leader_start(replica: &mut Partition, part: &ListedOffset, cx: &mut Context<'_>) -> Applied {
     Applied::then(match (part.error, part.offset) {
         (None, Some(leader_start)) => {

@@ -1,9 +1,9 @@
 //! The replica fetchers, which copy records from partition leaders to this broker's followers.
 //!
 //! The broker runs one fetcher per leader. Each fetcher has a dedicated connection and at most one request in flight. A Fetch
-//! request asks for all of the fetcher's partitions, each from its log end offset, and the fetcher sends the next request as soon
-//! as the response arrives. Partitions that received records move to the end of the queue, so that the response size limit cannot
-//! starve the other partitions.
+//! request covers all of the fetcher's partitions and starts at each follower's log end offset. The fetcher sends the next request
+//! as soon as the response arrives. Partitions that received records move to the end of the queue, so that the response size limit
+//! cannot starve the other partitions.
 //!
 //! After an error, a partition backs off for `replica.fetch.backoff.ms`. If the follower's leader epoch was fenced, the partition
 //! instead waits until the metadata provides a newer epoch. If the fetch offset is outside the leader's log, the fetcher requests
@@ -22,7 +22,7 @@
 //! * [`throttle`] limits the fetch rate of replicas that a reassignment adds (KIP-73).
 //!
 //! Tests: golden scripts in `tests/machines/golden/replica-cluster`, `tests/machines/cluster.rs`; a follower's response handling in
-//! `tests/machines/golden/replica`. The checks verify the invariants under `scenarios/chaos/storm.toml`.
+//! `tests/machines/golden/replica`. The simulator's checks verify the invariants during runs of `scenarios/chaos/storm.toml`.
 
 mod answers;
 mod requests;
@@ -206,8 +206,8 @@ impl Fetcher {
                     known.was_refused &= kind != RequestKind::Batches;
                 }
             }
-            // Kafka recreates the fetch state of a truncated partition with the previous delay, which restarts the backoff. A
-            // partition that had an error and then truncates therefore backs off twice
+            // After a truncation, Kafka recreates the partition's fetch state with the previous delay, so the backoff starts again.
+            // If a fetch error is followed by a truncation, the follower therefore backs off twice
             // (`updateFetchOffsetAndMaybeMarkTruncationComplete`).
             NextAction::Truncated => {
                 if let Some(known) = self.followed.get_mut(index) {

@@ -3,7 +3,8 @@
 //! A fetcher sends OffsetForLeaderEpoch and ListOffsets requests before Fetch requests, so that a follower truncates its log before
 //! it appends more records.
 //!
-//! Invariant: a fetcher has at most one request in flight, and all partitions in a request need the same kind of request.
+//! Invariant: a fetcher has at most one request in flight, and each request includes only the partitions that need that request
+//! type.
 
 use super::{FollowedPartition, InFlightFetcherRequest, PartitionRequest, RequestKind};
 use crate::broker::Broker;
@@ -111,8 +112,8 @@ impl Broker {
     fn fetch_request(&self, requested: &[PartitionRequest]) -> FetchRequest {
         let config = &self.core.setup.config;
         FetchRequest {
-            // The broker epoch lets the leader detect fetches from a previous incarnation of this broker, which must not qualify
-            // the broker for the ISR (KIP-903).
+            // The broker epoch lets the leader detect fetches from a previous incarnation of this broker. Such stale fetches must
+            // not make the broker eligible for the ISR (KIP-903).
             replica: Some(ReplicaState { broker: self.core.setup.me, epoch: self.lifecycle.epoch(), directory: None }),
             rack: None,
             isolation: IsolationLevel::ReadUncommitted,

@@ -8,11 +8,11 @@
 
 use tribunal_model::time::{Duration, Instant};
 
-/// The period over which the rate is measured, in seconds. This equals `replication.quota.window.num` times
+/// The period over which the rate is measured, in seconds. The period equals `replication.quota.window.num` times
 /// `replication.quota.window.size.seconds`.
 const WINDOW_SECONDS: u64 = 11;
 
-/// The number of bytes recently fetched for throttled replicas, in chronological order.
+/// The time and size in bytes of each recent fetch for throttled replicas, in chronological order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Throttle {
     fetched: Vec<(Instant, u64)>,

@@ -1,8 +1,8 @@
 //! Authenticates connections and authorizes requests before they reach their handlers.
 //!
 //! A client authenticates when it opens a connection, and the server closes the connection if the password is wrong. The server
-//! then checks each request against the ACLs in its metadata image. Brokers apply these checks to their own requests, and the
-//! controller applies them to forwarded requests.
+//! then checks each request against the ACLs in its metadata image. A broker authorizes the requests that it handles itself, and
+//! the controller authorizes the requests that brokers forward.
 //!
 //! A request that covers several topics or groups is authorized item by item. The `requests` module removes the denied items before
 //! the handler runs, and the `replies` module adds their errors when the handler responds. Handlers therefore contain no
@@ -35,14 +35,16 @@ use tribunal_model::time::Trail;
 /// The metadata and configuration that a server uses for authentication and authorization.
 pub(crate) type Known<'a> = (&'a Arc<MetadataImage>, &'a BrokerConfig);
 
-/// The maximum number of denials to remember. A limit is needed because clients control the resource names.
+/// The maximum number of authorization failures to remember. A limit is needed because clients can send arbitrarily many different
+/// resource names.
 const REMEMBERED_MAX: usize = 1_000;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Guard {
     /// The requests whose handlers have not yet responded.
     open: Vec<(ReplyTo, Amendment)>,
-    /// The denials already reported. Clients retry denied requests, but the timeline shows each denial only once.
+    /// The authorization failures that have already been reported. Clients retry denied requests, but the timeline shows each
+    /// denial only once.
     denied: SortedSet<(ProcessId, Arc<DenialFacts>)>,
     failed_logins: SortedSet<ProcessId>,
 }

@@ -49,7 +49,7 @@ fn split<T>(items: &mut Vec<T>, allows: impl FnMut(&T) -> bool, refuse: impl FnO
     Some(RefusedItems { are_allowed, answer: refuse(refused) })
 }
 
-/// Like [`split`], but for requests whose standard error response already has an error code for each item.
+/// Like [`split`], but uses the request's standard error response, which already has an error code for each item.
 fn split_request<R: Refusable + Clone, T>(
     request: &mut R,
     items: fn(&mut R) -> &mut Vec<T>,
@@ -85,8 +85,8 @@ impl Judge<'_> {
             return Verdict::Refused(request.refused(code));
         }
         let refused = self.split_partitions(request).or_else(|| self.split_names(request));
-        // These responses contain more than per-item results, such as the broker list or a group-level error, so the handler must
-        // always run.
+        // The handler must run even if every item is denied, because these responses also contain other data, such as the broker
+        // list or a group-level error.
         let is_asked_anyway = matches!(request, Request::Metadata(_) | Request::OffsetFetch(_) | Request::OffsetDelete(_));
         match refused {
             Some(refused) if !is_asked_anyway && !refused.are_allowed.contains(&true) => Verdict::Refused(refused.answer),
@@ -135,7 +135,7 @@ impl Judge<'_> {
             | Request::OffsetCommit(_) => self.need(Read, Group, request.group().unwrap_or_default()),
             Request::ConsumerGroupHeartbeat(heartbeat) => {
                 self.need(Read, Group, &heartbeat.group)?;
-                // The assignment would reveal that a topic exists and how many partitions it has.
+                // The partition assignment in the response would reveal that a topic exists and how many partitions it has.
                 heartbeat.topics.iter().flatten().try_for_each(|topic| self.need(Describe, Topic, topic))
             }
             Request::OffsetFetch(fetch) => self.need(Describe, Group, &fetch.group),
@@ -156,7 +156,7 @@ impl Judge<'_> {
                 self.need(Write, TransactionalId, &commit.transaction.id)?;
                 self.need(Read, Group, &commit.group)
             }
-            // Operators use this request to abort hanging transactions (KIP-664).
+            // Operators use WriteTxnMarkers requests to abort hanging transactions (KIP-664).
             Request::WriteTxnMarkers(_) if self.rights.may_on_cluster(Alter) => Ok(()),
             Request::DescribeAcls(_) | Request::DescribeQuorum(_) => self.need(Describe, Cluster, CLUSTER_NAME),
             Request::CreateAcls(_)
@@ -237,7 +237,7 @@ impl Judge<'_> {
                     |partition: TopicPartition| image.topic(partition.topic).is_none_or(|topic| !is_internal(&topic.name));
                 let are_allowed = add.partitions.iter().map(|partition| self.may_by_id(Write, *partition) && is_open(*partition));
                 let are_allowed: Vec<bool> = are_allowed.collect();
-                // If any partition is denied, none of the partitions is added.
+                // If the client is not authorized for one of the partitions, no partition is added to the transaction.
                 if !are_allowed.contains(&false) {
                     return None;
                 }

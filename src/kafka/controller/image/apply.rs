@@ -50,8 +50,8 @@ pub enum Change {
     ConfigChanged(ConfigResource),
     /// The level of the named feature changed.
     FeatureChanged(String),
-    /// All producer IDs below `next` have been allocated. `broker` received the latest block, and is 0 if the recipient is no
-    /// longer known.
+    /// All producer IDs below `next` have been allocated. The `broker` field identifies the broker that received the latest block
+    /// of IDs, or is 0 if that broker is no longer known.
     ProducerIdsAllocated {
         broker: BrokerId,
         /// The first producer ID of the next block.
@@ -73,8 +73,8 @@ pub enum Change {
 }
 
 impl MetadataImage {
-    /// Applies the record at `offset`, which is the only way to modify an image. Offsets must increase, but may skip the quorum's
-    /// control records.
+    /// Applies the metadata record at `offset`. This method is the only way to modify an image. Offsets must increase, but may skip
+    /// the quorum's control records.
     pub fn apply(&mut self, offset: Offset, record: &MetadataRecord) -> Change {
         assert!(offset >= self.end, "records must be applied once and in offset order");
         self.end = offset.next();

@@ -1,8 +1,8 @@
 //! Resolves dynamic configuration and feature levels from the metadata image.
 //!
-//! A key can be set at five levels (KIP-226). From highest to lowest precedence, the levels are the topic override, the per-broker
-//! value, the cluster-wide value, the server's configuration file and Kafka's default. The first three levels are stored in the
-//! metadata, and the caller supplies the last two.
+//! A configuration key can be set at five levels (KIP-226). From highest to lowest precedence, the levels are the topic override,
+//! the per-broker value, the cluster-wide value, the server's configuration file and Kafka's default. The first three levels are
+//! stored in the metadata, and the caller supplies the last two.
 //!
 //! Invariant: the controller never writes an invalid value, so applying a stored value cannot fail.
 
@@ -95,8 +95,8 @@ impl TopicImage {
     }
 }
 
-/// Sets a topic default using its server-level key, such as `log.roll.hours` for `segment.ms`. Other server keys are ignored.
-/// Returns an error if the value is invalid for the key.
+/// Sets a topic default from the corresponding server setting. For example, `log.roll.hours` sets `segment.ms`. Server settings
+/// that are not topic defaults are ignored. Returns an error if the value is invalid for the key.
 pub(in crate::controller) fn set_topic_default(config: &mut TopicConfig, key: &str, value: &str) -> Result<(), ConfigError> {
     let Lookup::TopicDefault(synonym) = Owner::Broker.lookup(key) else { return Ok(()) };
     let scaled = value.parse::<u64>().ok().filter(|_| synonym.factor > 1).map(|units| units.saturating_mul(synonym.factor));

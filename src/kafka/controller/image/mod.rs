@@ -9,8 +9,8 @@
 //! record, so replaying the log or loading a snapshot produces the same image. A partition's leader is always in its ISR, epochs
 //! never decrease, and topic IDs are never reused.
 //!
-//! Cloning an image copies one pointer per topic, broker and configuration. Clones share their partitions until a partition
-//! changes.
+//! Cloning an image copies one pointer per topic, broker and configuration. Cloned images share the state of each partition until
+//! that partition changes.
 //!
 //! The simulator does not model quotas, client configurations, delegation tokens or controller registrations.
 //!
@@ -18,7 +18,7 @@
 //! * `partition` applies and validates changes to a single partition.
 //! * `configs` resolves dynamic configuration and feature levels.
 //! * `snapshot` converts an image to and from snapshot records.
-//! * `index` finds the partitions affected by a broker.
+//! * `index` finds the partitions that a broker's state change affects.
 //!
 //! Tests: golden scripts in `tests/machines/golden/controller`, `tests/machines/golden/controller_quorum` (snapshots); property
 //! tests in `tests/machines/properties/controller.rs`, `tests/machines/properties/metadata_log.rs`.

@@ -10,7 +10,7 @@
 //!
 //! Kafka differs: Kafka encodes metadata records as generated messages with flexible versions, whereas the simulator uses a compact
 //! format with a version and a type tag. The simulator also stores a new topic's configuration in the topic record, and lists
-//! individual offline replicas where Kafka lists directories.
+//! individual offline replicas instead of failed log directories.
 //!
 //! Tests: encoding and decoding in `tests/machines/units/controller_records.rs`.
 
@@ -152,7 +152,8 @@ pub struct ConfigRecord {
     pub resource: ConfigResource,
     /// The Kafka configuration key.
     pub key: String,
-    /// The new value. `None` removes the value, so that the next level of configuration applies.
+    /// The new value. `None` removes the value, so that the setting falls back to the configuration source with the next-highest
+    /// precedence.
     pub value: Option<String>,
 }
 
@@ -160,7 +161,8 @@ pub struct ConfigRecord {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FeatureLevelRecord {
     pub name: String,
-    /// The index of the selected variant value. Level 0 is the oldest behavior.
+    /// The feature level, which is an index into the values of the corresponding behavior variant. Level 0 selects the oldest
+    /// behavior.
     pub level: u16,
 }
 

@@ -1,7 +1,7 @@
 //! Decides whether a log needs cleaning, and which range of offsets to clean.
 //!
 //! A log needs cleaning if its ratio of dirty bytes exceeds `min.cleanable.dirty.ratio`, or if its oldest dirty record is older
-//! than `max.compaction.lag.ms`. The cleanable range starts where the previous cleaning ended. The range ends before the first
+//! than `max.compaction.lag.ms`. The cleanable range starts where the previous cleaning pass ended. The range ends before the first
 //! segment that is active, contains an uncommitted record, or contains a record newer than `min.compaction.lag.ms`.
 //!
 //! Invariant: this module never modifies the log.
@@ -55,7 +55,8 @@ impl PartitionLog {
         is_worth_it.then_some(Candidate { partition: self.partition(), first_dirty, end, cleanable_bytes, total_bytes })
     }
 
-    /// Returns the offset at which the previous cleaning ended, or the log start offset if that offset is no longer within the log.
+    /// Returns the offset at which the previous cleaning pass ended, or the log start offset if that offset is no longer within the
+    /// log.
     fn first_dirty_now(&self) -> Offset {
         let known = self.first_dirty.filter(|first| (self.start..=self.end_offset()).contains(first));
         known.unwrap_or(self.start)

@@ -1,9 +1,10 @@
-//! Groups adjacent segments into runs, each of which the cleaner merges into a single new segment.
+//! Divides a log into groups of adjacent segments, which the code calls runs. The cleaner merges each group into a single new
+//! segment.
 //!
-//! A run contains as many segments as fit into one segment, based on their sizes before cleaning.
+//! The cleaner adds segments to a group for as long as their combined size before cleaning fits into a single segment.
 //!
-//! Invariant: every segment belongs to exactly one run, and the runs are in log order. No run spans more offsets than an index
-//! entry can represent (KAFKA-5413).
+//! Invariant: every segment belongs to exactly one group, and the groups are in log order. No segment group spans more offsets than
+//! an index entry can represent (KAFKA-5413).
 //!
 //! Source: `Cleaner.groupSegmentsBySize`.
 
@@ -23,7 +24,7 @@ pub(super) struct Sized {
     pub(super) index_bytes: (u64, u64),
 }
 
-/// Groups segments into runs. Each run is returned as a list of base offsets.
+/// Divides the segments into groups to merge. Each group is returned as a list of base offsets.
 pub(super) fn group(segments: &[Sized], config: &TopicConfig) -> Vec<Vec<Offset>> {
     let mut runs: Vec<(Sized, Vec<Offset>)> = Vec::new();
     for segment in segments {
@@ -45,7 +46,7 @@ fn fits(so_far: &Sized, next: &Sized, config: &TopicConfig) -> bool {
     so_far.bytes + next.bytes <= config.segment_bytes
         && so_far.index_bytes.0 + next.index_bytes.0 <= config.segment_index_bytes
         && so_far.index_bytes.1 + next.index_bytes.1 <= config.segment_index_bytes
-        // An empty segment adds no index entries, so its distance from the run's base offset does not matter.
+        // An empty segment adds no index entries, so its distance from the base offset of the segment group does not matter.
         && (next.bytes == 0 || spans <= u64::from(i32::MAX.cast_unsigned()))
 }
 

@@ -4,17 +4,17 @@
 //! phase, the cleaner rewrites the segments without the records that have been superseded.
 //!
 //! ```text
-//!   begin ──► mapping, one segment per step ──► cleaning, one run of segments per step ──► finished
+//!   begin ──► mapping, one segment per step ──► cleaning, one segment group per step ──► finished
 //!     └─────────────┴── aborted: the log was truncated in the meantime, or is no longer compacted
 //!                       failed: a batch cannot be read, or the map is too small
 //! ```
 //!
-//! The log stays in use between steps: records are appended, the log start offset advances, and retention deletes the oldest
-//! segments. Only a truncation invalidates the cleaning plan. If compaction is disabled for the topic, the cleaner stops and leaves
-//! the log as it is.
+//! The log stays in use between cleaner steps: records are appended, the log start offset advances, and retention deletes the
+//! oldest segments. Only a truncation of the log invalidates a cleaning pass that is in progress. If compaction is disabled for the
+//! topic, the cleaner stops and leaves the log as it is.
 //!
-//! Invariant: the range that a finished cleaning marks as clean contains one record per key, and retains tombstones until their
-//! delete horizon.
+//! Invariant: after a cleaning pass has finished, the cleaned range contains one record per key. Tombstones are retained until
+//! their delete horizon.
 //!
 //! Source: `Cleaner.clean`, `buildOffsetMap`; KAFKA-3587 (an offset map that is too small), KAFKA-5413 (grouping).
 
@@ -36,12 +36,12 @@ use tribunal_model::ids::{Offset, ProducerId, TopicPartition};
 use tribunal_model::record::{each_record, unpack};
 use tribunal_model::time::Timestamp;
 
-/// The state of a log cleaning that is in progress.
+/// The state of a cleaning pass that is in progress on a log.
 #[derive(Clone, Debug)]
 pub struct Cleaning {
     plan: Candidate,
     rules: CleanerRules,
-    /// The log's truncation count when the cleaning began.
+    /// The number of times that the log had been truncated when the cleaning pass began.
     cuts: u64,
     map: OffsetMap,
     phase: Phase,
@@ -56,7 +56,7 @@ enum Phase {
     /// The base offsets of the segments that have not been read into the offset map yet.
     Mapping(VecDeque<Offset>),
     Running {
-        /// The runs of segments that have not been cleaned yet.
+        /// The groups of adjacent segments that have not been cleaned yet.
         runs: VecDeque<Vec<Offset>>,
         /// The last offset of each producer's last batch.
         producers: SortedMap<ProducerId, Offset>,
@@ -68,11 +68,11 @@ enum Phase {
 /// The result of one cleaning step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The cleaning needs more steps.
+    /// The cleaning pass needs more steps.
     Continues,
-    /// The cleaning is complete.
+    /// The cleaning pass is complete.
     Finished,
-    /// The cleaning was abandoned because the log was truncated or is no longer compacted.
+    /// The cleaning pass was abandoned because the log was truncated or is no longer compacted.
     Aborted,
     /// The log cannot be cleaned. The `CleaningFailed` event gives the reason.
     Failed,
@@ -104,9 +104,9 @@ impl Cleaning {
         self.plan.partition
     }
 
-    /// Performs the next step of the cleaning. If a disk operation fails, fences the log and returns the error.
+    /// Performs the next step of the cleaning pass. If a disk operation fails, fences the log and returns the error.
     pub fn step(&mut self, log: &mut PartitionLog, cx: &mut Context<'_>) -> Result<Progress, StorageError> {
-        // After a truncation, the planned offsets may hold different records.
+        // After a truncation, the offsets selected for cleaning may hold different records.
         if log.cuts != self.cuts || log.is_fenced() || !log.config.cleanup_policy.compact {
             return Ok(Progress::Aborted);
         }
@@ -161,15 +161,16 @@ impl Cleaning {
         if self.rules.partial_map == Switch::Off && end.since(base) > self.map.remaining() {
             let (offsets, room) = (end.since(base), self.rules.map_keys);
             if offsets <= room {
-                return Ok(true); // The segment will fit into the map of the next cleaning.
+                return Ok(true); // The segment will fit into the offset map in the next cleaning pass.
             }
             let why = format!("{offsets} offsets in the segment at {base}, and the map has room for {room} keys");
             return Err(StorageError::Corrupt { what: "cleaning", why });
         }
         for stored in segment.batches_from(from) {
             let VerifiedBatch { header, bytes: batch } = segment.read_verified(stored, cx)?;
-            // The key of a control record encodes the record's type, and in the map it could supersede a data record whose key has
-            // the same bytes (KAFKA-14055). Aborted records are skipped too, because they must not supersede committed records.
+            // Skip control records. The key of a control record encodes its type, and in the offset map that key could collide with
+            // the key of a data record (KAFKA-14055). Aborted records are skipped too, because they must not supersede committed
+            // records.
             if !header.attributes.is_control() && !log.is_aborted(&header) {
                 let unpacked = unpack(&header, &batch)?;
                 let mut fits = true;
@@ -180,27 +181,27 @@ impl Cleaning {
                     }
                     Ok(())
                 })?;
-                // The next cleaning starts at the first record that did not fit into the map (KAFKA-3587).
+                // The next cleaning pass starts at the first record that did not fit into the offset map (KAFKA-3587).
                 if !fits {
                     return Ok(true);
                 }
             }
             self.map.advance(header.last_offset());
         }
-        // An earlier cleaning may have removed the last offsets of the segment, so mark the segment as mapped up to its end.
+        // An earlier cleaning pass may have removed the last offsets of the segment, so mark the segment as mapped up to its end.
         if let Some(last) = end.previous() {
             self.map.advance(last);
         }
         Ok(false)
     }
 
-    /// Returns the end offset of this cleaning, which is the offset after the last mapped record.
+    /// Returns the end offset of this cleaning pass, which is the offset after the last record that was read into the offset map.
     fn end(&self) -> Offset {
         self.map.latest().map_or(self.plan.first_dirty, Offset::next).max(self.plan.first_dirty)
     }
 
-    /// Groups the segments into runs. The runs include the clean part of the log, because newer records may have superseded records
-    /// there.
+    /// Divides the segments into groups to merge. The groups include the clean part of the log, because newer records may have
+    /// superseded records in that part.
     fn runs(&self, log: &PartitionLog) -> VecDeque<Vec<Offset>> {
         let sized = |segment: &crate::log::segment::Segment| Sized {
             base: segment.base(),

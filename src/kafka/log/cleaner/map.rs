@@ -14,7 +14,7 @@ use bytes::Bytes;
 
 use tribunal_model::ids::Offset;
 
-/// The offset map for one cleaning.
+/// The offset map for one cleaning pass.
 #[derive(Clone, Debug)]
 pub(super) struct OffsetMap {
     newest: SortedMap<Bytes, Offset>,

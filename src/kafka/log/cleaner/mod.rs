@@ -23,8 +23,9 @@
 //! Source: Kafka's `LogCleaner`, `Cleaner`, `LogCleanerManager`; KIP-58 (minimum lag), KIP-354 (maximum lag), KIP-534 (delete
 //! horizon).
 //!
-//! Kafka differs: Kafka also cleans one run of segments at a time, but on a thread that runs concurrently with other work. Kafka
-//! retains the header of only the last batch of a whole cleaning, so a segment that has lost its tail looks like a cleaned segment.
+//! Kafka differs: Kafka also cleans one group of segments at a time, but on a thread that runs concurrently with other work. Kafka
+//! retains an empty batch header only at the end of a whole cleaning pass, not at the end of each segment. In Kafka, a segment that
+//! has lost its last batches is therefore indistinguishable from a cleaned segment.
 //!
 //! Not modeled: multiple cleaner threads, throttling and producer expiration.
 //!
@@ -32,8 +33,8 @@
 //! |---|---|
 //! | `candidate` | choosing whether to clean a log, and which range |
 //! | `map` | the latest offset of each key in the dirty part |
-//! | `group` | grouping segments into runs that are merged |
-//! | [`job`] | the steps of a cleaning: building the map, then cleaning one run of segments per step |
+//! | `group` | grouping adjacent segments that are merged into one segment |
+//! | [`job`] | the steps of a cleaning pass: building the offset map, then cleaning one segment group per step |
 //! | `run` | choosing the records and batches to retain |
 //! | `swap` | recovering from a crash during a segment swap |
 //!

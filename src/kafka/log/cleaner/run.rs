@@ -1,21 +1,21 @@
-//! Cleans a run of adjacent segments and merges them into one new segment.
+//! Cleans a group of adjacent segments (a "run" in the code) and merges them into one new segment.
 //!
-//! The cleaner removes a record if the offset map has a later offset for its key, if it is a tombstone past its delete horizon, or
-//! if it has no key. Records beyond the last mapped offset are always retained.
+//! The cleaner removes a record if the record has no key, has been superseded by a later record with the same key, or is a
+//! tombstone past its delete horizon. Records beyond the range that the offset map covers are always retained.
 //!
-//! When all records of a batch are removed, the cleaner retains the batch header if the batch is the last batch of its producer, of
-//! the cleanable range or of the run. With `cleaner-keeps-epochs`, the cleaner also retains the header of the first batch of each
-//! leader epoch. A transaction marker is retained until no batch of its transaction remains, and then for another
-//! `delete.retention.ms`.
+//! When all records of a batch are removed, the cleaner sometimes retains the empty batch's header. The header is retained for each
+//! producer's last batch, and for the batch that ends the cleanable range or the segment group. With `cleaner-keeps-epochs`, the
+//! cleaner also retains the header of the first batch of each leader epoch. A transaction marker is retained until no batch of its
+//! transaction remains, and then for another `delete.retention.ms`.
 //!
-//! Invariant: the new segment starts and ends at the same offsets as the run. The event is emitted only once the new segment would
-//! survive a crash, and the old segments are deleted only after that.
+//! Invariant: the new segment starts and ends at the same offsets as the segment group that it replaces. The `SegmentCleaned` event
+//! is emitted only once the new segment would survive a crash, and the old segments are deleted only after that event.
 //!
 //! Source: `Cleaner.cleanSegments`, `cleanInto`, `shouldRetainRecord`, `checkBatchRetention`, `CleanedTransactionMetadata`.
 //!
-//! Kafka differs: Kafka reads the clock once per cleaning, whereas this cleaner reads it once per run. Kafka also cleans batches
-//! that have an invalid checksum. Kafka does not retain a header at the end of a run, so one of its segments may end before the
-//! next segment starts. In this implementation, the last batch of a segment always marks the segment's end.
+//! Kafka differs: Kafka reads the clock once per cleaning pass, whereas this cleaner reads it once per segment group. Kafka also
+//! cleans batches that have an invalid checksum. Kafka does not retain a header at the end of a segment group, so a Kafka segment
+//! may end before the next segment starts. In this implementation, the last batch of a segment always marks the segment's end.
 //!
 //! Not modeled: producer expiration after `producer.id.expiration.ms`, which would allow the cleaner to remove a producer's last
 //! batch.
@@ -41,7 +41,7 @@ use tribunal_model::record::clean::{BatchRule, SeenRecord, clean, keep_until};
 use tribunal_model::record::{BatchHeader, verify};
 use tribunal_model::time::Timestamp;
 
-/// The inputs for cleaning a run of segments.
+/// The inputs for cleaning a group of adjacent segments.
 pub(super) struct CleaningInput<'a> {
     /// The latest offset of each key.
     pub(super) map: &'a OffsetMap,
@@ -166,7 +166,7 @@ impl PartitionLog {
             Some(keeps) => !keeps,
             None => header.delete_horizon().is_some_and(|horizon| now >= horizon),
         };
-        // A tombstone's delete horizon is set when the tombstone survives its first cleaning. Consumers then have
+        // A tombstone's delete horizon is set when the tombstone survives its first cleaning pass. Consumers then have
         // `delete.retention.ms` to read the tombstone after the older records with its key are gone (KIP-534).
         let horizon = mtime_keeps.is_none().then(|| now.plus(self.config.delete_retention));
         let rule = if self.starts_epoch(header, input) { BatchRule::KeepEmptied } else { batch_rule(header, new.facts.end, input) };
@@ -176,8 +176,8 @@ impl PartitionLog {
         let has_batches = note_transaction(header, input);
         let is_empty_transaction = is_control && !has_batches;
         if is_empty_transaction && !is_due && header.count > 0 {
-            // The marker gets a delete horizon like a tombstone, so that a consumer that has read records of the transaction has
-            // time to read its outcome.
+            // The transaction marker gets a delete horizon, just like a tombstone. A consumer that has read some of the
+            // transaction's records then has time to read the marker too.
             new.facts.kept += old.count;
             let Some(horizon) = horizon.filter(|_| !old.attributes.has_delete_horizon()) else {
                 return self.keep(batch, new, input, cx);
@@ -219,9 +219,9 @@ impl PartitionLog {
 
     /// Returns whether the batch must be retained because it is the first batch of a leader epoch.
     ///
-    /// Without that batch, a follower that replicates this log would treat the epoch's next batch as the start of the epoch. As
-    /// leader, that follower would later report too high an end offset for the previous epoch, and a returning replica would keep
-    /// uncommitted records in its log.
+    /// If the epoch's first batch were removed, a follower that replicates this log would treat the next batch as the start of the
+    /// epoch. If that follower later became the leader, it would report too high an end offset for the previous epoch. A replica
+    /// that rejoins would then fail to truncate its uncommitted records.
     fn starts_epoch(&self, header: &BatchHeader, input: &CleaningInput<'_>) -> bool {
         input.rules.keeps_epochs.is_on() && self.epochs.begins_at(header.base_offset)
     }
@@ -241,7 +241,8 @@ impl PartitionLog {
         // Retention uses the file's modification time if no record has a timestamp, and cleaning must not make records appear
         // newer.
         segment.set_modified(modified, cx)?;
-        // Mark the log as sparse before any offsets go missing. Otherwise recovery would mistake the gaps for lost batches.
+        // Mark the log as sparse (allowed to have offset gaps) before removing any records. Otherwise recovery would mistake the
+        // gaps for lost batches.
         self.become_sparse(cx)?;
         segment.announce_swap(cx)?;
         self.location.sync_folder(cx)?;
@@ -281,8 +282,8 @@ impl Segment {
 
 /// Tracks a transactional batch. For a marker, returns whether any batch of its transaction remains, even as an empty header.
 ///
-/// If the marker were removed first, the empty batch would open a transaction after the next restart, and nothing would end that
-/// transaction.
+/// If the cleaner removed the marker before the transaction's empty batches, those batches would reopen the transaction at the next
+/// restart, and the transaction would never end.
 fn note_transaction(header: &BatchHeader, input: &mut CleaningInput<'_>) -> bool {
     let Some(producer) = header.producer_id.filter(|_| header.attributes.is_transactional()) else { return false };
     if header.attributes.is_control() { input.in_transaction.remove(&producer) } else { input.in_transaction.insert(producer) }
@@ -293,8 +294,8 @@ fn batch_rule(header: &BatchHeader, run_end: Offset, input: &CleaningInput<'_>) 
     let last = header.last_offset();
     // A producer's last batch holds its last sequence number, which the leader needs to detect duplicates.
     let is_last_of_producer = header.producer_id.is_some_and(|producer| input.producers.get(&producer) == Some(&last));
-    // Without the last batch of the cleaned range, the range's end offset would be lost. If the log ends there, the offset of the
-    // next record would be lost too.
+    // Without the last batch of the cleaned range, the range's end offset would be lost. If the log ends there, the log end offset
+    // would be lost too.
     let ends_something = last.next() == run_end || last.next() == input.end;
     if is_last_of_producer || ends_something { BatchRule::KeepEmptied } else { BatchRule::DropEmptied }
 }
