@@ -1,10 +1,11 @@
 //! Named randomness: every nondeterministic decision in a run is a *choice*, identified by its kind and subject.
 //!
-//! Values come from ChaCha8, keyed by the seed. The kind and subject select the stream, and the number of earlier occurrences of
-//! the same choice selects the block. A new fault or event therefore does not change unrelated random values, and the only state is
-//! one counter per (kind, subject) pair.
+//! Random values come from a ChaCha8 generator that is keyed by the seed. A choice's kind and subject select the ChaCha8 stream,
+//! and the number of earlier occurrences of the same choice selects the block in that stream. A new fault or event therefore does
+//! not change unrelated random values, and the only state is one counter per (kind, subject) pair.
 //!
-//! Invariant: the value of a choice depends only on (seed, kind, subject, nth, odds) and on the pinned choices.
+//! Invariant: the value of a choice depends only on the seed, the choice's kind, subject, occurrence number and distribution, and
+//! the pinned choices.
 //!
 //! State machines make choices through [`crate::context::Context::choose`].
 
@@ -19,7 +20,8 @@ use crate::ids::ProcessId;
 
 macro_rules! kinds {
     ($($(#[doc = $doc:literal])+ $number:literal $kind:ident = $name:literal),* $(,)?) => {
-        /// The kind of decision that a choice makes. The numbers identify the random streams and must never change.
+        /// The kind of decision that a random choice makes. The numeric discriminants identify the random streams and must never
+        /// change.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[repr(u16)]
         pub enum ChoiceKind { $($(#[doc = $doc])+ $kind = $number),* }
@@ -46,7 +48,7 @@ kinds! {
     3 Duplicate = "duplicate",
     /// The extra delay added to a message, in µs.
     4 Delay = "delay",
-    /// The order of two queue entries that have the same time and class.
+    /// The order of two entries in the simulator's event queue that have the same time and priority class.
     5 Tie = "tie",
     /// Whether the peers of a crashed process see a connection reset (1) or nothing at all (0).
     6 Reset = "reset",
@@ -66,7 +68,7 @@ kinds! {
     13 FaultKind = "fault-kind",
     /// The duration or severity of a random fault.
     14 FaultSpan = "fault-span",
-    /// The last effect that a process completes before it crashes partway through handling an input.
+    /// The point at which a process crashes while handling an input, given as the last side effect that the process completes.
     15 CrashPoint = "crash-point",
     /// The key of the next record in a generated workload.
     16 WorkloadKey = "workload-key",
@@ -82,7 +84,7 @@ kinds! {
     21 QuorumJitter = "quorum-jitter",
     /// The initial offset and drift of a process's clock.
     22 Clock = "clock",
-    /// The sector that a power failure leaves unwritten among the surviving unsynced bytes of a file.
+    /// The sector that a power failure leaves unwritten, within the unsynced part of a file that otherwise survives.
     23 TornSector = "torn-sector",
     /// The random value that determines the details of a disk fault: which bit flips, where a write lands, or how much of a write
     /// completes.
@@ -94,12 +96,12 @@ kinds! {
     26 WorkloadTimestamp = "workload-timestamp",
 }
 
-/// The subject of a choice, encoded as small, stable numbers. Unused fields are 0.
+/// The subject of a random choice, such as a process or a network link, encoded as small, stable numbers. Unused fields are 0.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Subject {
     /// The acting process, which is usually the sender.
     pub who: u32,
-    /// The peer of the acting process, in most cases.
+    /// The other process that is involved, which is usually the receiver.
     pub whom: u32,
     /// A value that distinguishes otherwise identical subjects, such as an API key, a partition or a fault's index in the scenario
     /// file.
@@ -113,7 +115,8 @@ impl Subject {
         Self { who: Self::number(process), ..Self::default() }
     }
 
-    /// Returns the subject for a link from one process to another, qualified by `what` (for example, an API key).
+    /// Returns the subject for a link from one process to another. The value `what`, such as an API key, distinguishes different
+    /// choices on the same link.
     #[must_use]
     pub fn link(from: ProcessId, to: ProcessId, what: u64) -> Self {
         Self { who: Self::number(from), whom: Self::number(to), what }
@@ -127,7 +130,7 @@ impl Subject {
         Self::link(from, to, u64::from(api) * 2 + u64::from(is_response))
     }
 
-    /// Returns a copy of this subject with `what` replaced.
+    /// Returns a copy of this subject with a different value in the `what` field.
     #[must_use]
     pub fn about(self, what: u64) -> Self {
         Self { what, ..self }
@@ -145,7 +148,7 @@ impl Subject {
     }
 }
 
-/// The distribution of a choice, including its *quiet* value: the value used when randomness is disabled.
+/// The distribution of a random choice, including the default (`quiet`) value that is used when randomness is disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Odds {
     /// A uniformly distributed number in `low..=high`, or `quiet` when randomness is disabled.
@@ -173,7 +176,8 @@ const CERTAIN_PPM: u32 = 1_000_000;
 pub enum Luck {
     /// Values are derived from the seed.
     Seeded,
-    /// Randomness is disabled, and every unpinned choice takes its quiet value (`randomness = "none"`).
+    /// Randomness is disabled (`randomness = "none"`). Every choice that is not pinned takes the fixed default value of its
+    /// distribution.
     None,
 }
 
@@ -204,7 +208,7 @@ struct Counter {
     next: u32,
     /// The random values for four consecutive occurrences, starting at a multiple of four.
     ahead: [u64; 4],
-    /// The one-based index of the cached group of four, or 0 if nothing is cached.
+    /// The one-based index of the group of four random values that is cached, or 0 if nothing is cached.
     four: u32,
 }
 
@@ -226,7 +230,7 @@ pub struct Choices {
     counters: SortedMap<u32, Arc<Counters>>,
     pins: Arc<SortedMap<(ChoiceKind, Subject, u32), u64>>,
     met: SortedSet<(ChoiceKind, Subject, u32)>,
-    /// The choices whose value differed from the quiet value, if recording is enabled.
+    /// The choices whose value differed from the default value, if recording is enabled.
     noted: Option<Vec<Pin>>,
 }
 
@@ -280,8 +284,8 @@ impl Choices {
 
     /// Returns the value of the `nth` occurrence of a choice without incrementing its counter.
     ///
-    /// The loss, duplication and delay of a message reuse the occurrence number of its latency, so `#17` on a link refers to the
-    /// same message in all of these choices.
+    /// The choices for the loss, duplication and delay of a message reuse the occurrence number of the message's latency choice. As
+    /// a result, `#17` on a link refers to the same message in all four choices.
     #[inline]
     pub fn choose_nth(&mut self, kind: ChoiceKind, subject: Subject, nth: u32, odds: Odds) -> u64 {
         let answer = match (self.pinned(kind, subject, nth), self.luck) {
@@ -293,7 +297,8 @@ impl Choices {
         answer
     }
 
-    /// Starts recording every choice whose value differs from its quiet value. See [`Choices::noted`].
+    /// Starts recording every choice whose value differs from the value that it would have with randomness disabled. See
+    /// [`Choices::noted`].
     pub fn note_all(&mut self) {
         self.noted = Some(Vec::new());
     }
@@ -312,7 +317,8 @@ impl Choices {
         }
     }
 
-    /// Returns the pinned value of a choice, if any. Use this for unusual behavior that only a pin can trigger.
+    /// Returns the pinned value of a choice, if any. Use this method for unusual behavior that occurs only when a scenario pins the
+    /// choice.
     #[inline]
     pub fn pinned(&mut self, kind: ChoiceKind, subject: Subject, nth: u32) -> Option<u64> {
         if self.pins.is_empty() {
@@ -331,8 +337,8 @@ impl Choices {
     }
 }
 
-/// Generates the random values for occurrence `nth` of a choice and the next three. Each occurrence uses one block of the choice's
-/// stream.
+/// Generates the random values for four consecutive occurrences of a choice, starting with occurrence `nth`. Each occurrence uses
+/// one block of the choice's ChaCha8 stream.
 fn draw_four(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u64; 4] {
     let mut name = [0; 18];
     name[..2].copy_from_slice(&(kind as u16).to_le_bytes());
@@ -349,7 +355,7 @@ fn draw_four(key: [u8; 32], kind: ChoiceKind, subject: Subject, nth: u32) -> [u6
 }
 
 impl Odds {
-    /// Returns a uniform distribution over `0..count` whose quiet value is 0.
+    /// Returns a uniform distribution over `0..count` that yields 0 when randomness is disabled.
     #[must_use]
     pub fn one_of(count: usize) -> Self {
         Self::Range { low: 0, high: (count as u64).saturating_sub(1), quiet: 0 }

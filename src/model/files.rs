@@ -82,7 +82,8 @@ pub enum FileName {
     Snapshot(Offset, LeaderEpoch),
     /// The file that identifies a log directory (KIP-853).
     MetaProperties,
-    /// The offset up to which a controller has emitted events for its decisions. Kafka has no such file.
+    /// The file that stores the metadata offset up to which a controller has emitted events for its decisions. Kafka has no such
+    /// file.
     FactsEmitted,
     /// A temporary file that is renamed over the old version once it is fully written. The number identifies the kind of file being
     /// replaced.

@@ -86,8 +86,8 @@ impl Incarnation {
     }
 }
 
-/// A server's `node.id`. Broker ids range from 1 to [`BrokerSet::MAX`]. Controller ids, which appear in quorum requests and the
-/// metadata log, start above [`BrokerId::CONTROLLERS`], following a common convention among operators.
+/// A server's `node.id`. Broker ids range from 1 to [`BrokerSet::MAX`]. Controller ids start above [`BrokerId::CONTROLLERS`],
+/// following a common convention among operators. Controller ids appear in quorum requests and in the metadata log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BrokerId(pub u16);
 
@@ -296,8 +296,8 @@ impl Step {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Digest(pub u64);
 
-/// The one-based index of a record among those that an application passed to one producer. This is the `n` in the trigger
-/// `p1 ack n`.
+/// The one-based index of a record among all records that an application passed to one producer. This index is the `n` in the fault
+/// trigger `p1 ack n`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SendId(pub u32);
 
@@ -313,7 +313,7 @@ impl BrokerSet {
 
     /// Returns whether the set contains `broker`.
     #[must_use]
-    #[inline] // other crates call this at every step
+    #[inline] // Other crates call this method at every step.
     pub fn contains(self, broker: BrokerId) -> bool {
         self.0 & Self::bit(broker) != 0
     }

@@ -17,8 +17,8 @@ use crate::error::ErrorCode;
 /// on its text.
 static KNOWN: Mutex<BTreeMap<String, regex::Regex>> = Mutex::new(BTreeMap::new());
 
-/// The maximum number of cached patterns. A program that cycles through more patterns gets no benefit from the cache, but pays
-/// little for it.
+/// The maximum number of cached patterns. A program that cycles through more patterns gets no benefit from the cache, but the
+/// overhead is small.
 const KEPT: usize = 64;
 
 /// A compiled topic pattern.

@@ -105,8 +105,8 @@ impl fmt::Display for Duration {
     }
 }
 
-/// The causal context of an action: the event that triggered it and the request that it serves. Delayed operations and timers store
-/// their trail.
+/// The causal context of an action, which consists of the event that triggered the action and the request that it serves. Each
+/// delayed operation and timer stores a `Trail`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trail {
     /// The event that triggered the action.
@@ -116,7 +116,7 @@ pub struct Trail {
 }
 
 impl Trail {
-    /// The empty trail, which is used at the start of a run.
+    /// A `Trail` with no cause and no originating request, which is used at the start of a run.
     pub const NONE: Self = Self { cause: Step::NONE, origin: Step::NONE };
 }
 

@@ -18,7 +18,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, TopicId, TopicPartition};
 pub(super) enum ObservedChange<'a> {
     /// The process has resumed after a disk stall.
     DiskAnswered,
-    /// The disk returned different bytes than were written, which explains any violation found at the same instant.
+    /// The disk returned bytes that differ from the bytes that were written. This fault explains any violation found at the same
+    /// instant.
     DiskLied {
         partition: TopicPartition,
     },
@@ -57,7 +58,7 @@ pub(super) enum ObservedChange<'a> {
     Recovering {
         recovery: &'a RecoveryFacts,
     },
-    /// A log was recovered. `gone` lists the offsets that an unreported cleaning had removed.
+    /// A log was recovered. `gone` lists the offsets that the log cleaner had removed without emitting an event.
     Recovered {
         recovery: &'a RecoveryFacts,
         gone: &'a [Offset],
@@ -85,7 +86,8 @@ pub(super) enum ObservedChange<'a> {
     HighWatermarkAdvancing {
         partition: TopicPartition,
     },
-    /// The leader of `epoch` committed its log below `end`. `stored` describes the records that were committed for the first time.
+    /// The leader of `epoch` committed the records below offset `end`. `stored` describes the records that were committed for the
+    /// first time.
     Committed {
         partition: TopicPartition,
         epoch: LeaderEpoch,
@@ -93,8 +95,8 @@ pub(super) enum ObservedChange<'a> {
         commit: &'a CommitAdvance,
         stored: Option<&'a Stored>,
     },
-    /// The leaders were compared with the ISR because a high watermark, an ISR or a leader changed, or because records were
-    /// removed.
+    /// The leaders' logs were compared with the logs of the ISR members. The comparison runs when a high watermark, an ISR or a
+    /// leader changes, and when records are removed.
     IsrCompared {
         partition: TopicPartition,
         comparison: &'a IsrComparison,
@@ -137,7 +139,8 @@ pub(super) enum ObservedChange<'a> {
         transaction: usize,
     },
 
-    /// A quiet period has passed. `unsettled` describes the first part of the cluster that has failed to converge.
+    /// A period of `heal-time` has passed without disruptions. `unsettled` describes the first part of the cluster that has failed
+    /// to converge.
     QuietTimeEnded {
         unsettled: Option<&'a Unsettled>,
         /// The known bug that would also keep Apache Kafka from converging, if any.

@@ -66,7 +66,7 @@ counts! {
     rebalances,
     /// The number of records passed to producers.
     sends,
-    /// The number of records sent to the busiest partition.
+    /// The number of records sent to the partition that received the most records.
     busiest_partition_sends,
     /// The number of batches that producers retried.
     retries,
@@ -98,7 +98,7 @@ counts! {
     voter_changes,
     /// The number of metadata snapshots written.
     snapshots_taken,
-    /// The number of metadata snapshots that replaced a log.
+    /// The number of times that a node replaced its metadata log with a snapshot.
     snapshots_installed,
     /// The simulated time during which more than one live node acted as the quorum leader.
     rival_leader_us,
@@ -179,10 +179,11 @@ counts! {
     partition_idle_consumer_us,
     /// The number of segments deleted by retention.
     segments_deleted,
-    /// The number of segments that time-based retention deleted before `retention.ms` had passed in true simulated time.
+    /// The number of segments that time-based retention deleted before `retention.ms` had passed, measured in simulated time rather
+    /// than by the broker's clock.
     segments_deleted_early,
-    /// The number of segments that time-based retention deleted more than one retention check after `retention.ms` had passed in
-    /// true simulated time.
+    /// The number of segments that time-based retention deleted more than one check interval after `retention.ms` had passed,
+    /// measured in simulated time rather than by the broker's clock.
     segments_deleted_late,
     /// The number of completed log cleanings.
     cleanings,
@@ -192,7 +193,7 @@ counts! {
     records_cleaned,
     /// The number of tombstones removed after their delete horizon.
     tombstones_cleaned,
-    /// The number of unfinished swaps of cleaned segments found at startup.
+    /// The number of interrupted log cleaner segment swaps that brokers found at startup.
     swaps_recovered,
     /// The number of failed transactional calls, polls and admin requests.
     failed_calls,

@@ -9,7 +9,7 @@ use tribunal_model::event::Event;
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::Instant;
 
-/// The event that is being evaluated, together with the run's names.
+/// The event that is being evaluated, together with the names of the run's topics and clients.
 #[derive(Clone, Copy)]
 pub(super) struct CheckContext<'a> {
     pub(super) event: &'a Event,
@@ -75,7 +75,7 @@ impl Finding {
         self.violated = self.violated.take().filter(|found| !is_same(found));
     }
 
-    /// Adds the number of cases evaluated by another finding for the same check.
+    /// Adds the case count from another `Finding` of the same check.
     pub(super) fn add(&mut self, other: &Self) {
         self.judged += other.judged;
     }
@@ -107,7 +107,8 @@ impl Finding {
         }
     }
 
-    /// Returns `promise`, or withdraws the guarantee if the only violation was one that the settings allow.
+    /// Returns `promise` unchanged, unless the only violation was one that the settings allow. In that case, the result states that
+    /// the guarantee does not apply.
     pub(super) fn unless_beyond(&self, promise: ClaimPromise) -> ClaimPromise {
         if promise.made && self.violated.is_none() && self.unpromised.is_some() {
             return ClaimPromise::when(false, "every eligible replica had an unclean shutdown (KIP-966)");
@@ -120,8 +121,9 @@ impl Finding {
         self.risk.get_or_insert((place, detail));
     }
 
-    /// Returns the result of a check that covers both data partitions and the metadata log. The two have different guarantees. A
-    /// violation in the metadata log takes precedence, because it causes the violations in data partitions.
+    /// Returns the result of a check that covers both data partitions and the metadata log. Data partitions and the metadata log
+    /// have different guarantees. A violation in the metadata log takes precedence, because it causes the violations in data
+    /// partitions.
     pub(super) fn result_with_metadata(mut self, metadata: Self, claim: &Claim, end: &RunEnd<'_>) -> CheckResult {
         if metadata.is_violated() {
             return metadata.result(claim, end.promises.quorum_keeps(), end);

@@ -20,10 +20,11 @@ pub enum KafkaFault {
     SkippedAtFirst,
     /// A leader with no state for a producer accepts a first batch with any sequence number (KAFKA-14359).
     AnyFirstSequence,
-    /// A leader remembers only a producer's last five batches, and the producer resends earlier batches in a new epoch.
+    /// A leader remembers only a producer's last five batches. The producer resends earlier batches in a new epoch, so they are
+    /// stored twice.
     StoredTwice,
-    /// A leader never responds to a request that writes markers for several transactions if the last transaction is in a deleted
-    /// topic.
+    /// A leader never responds to a request that writes markers for several transactions if the last of those transactions wrote to
+    /// a deleted topic.
     UnansweredMarkers,
 }
 

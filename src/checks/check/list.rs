@@ -69,10 +69,10 @@ pub(super) trait Check: Default {
         Self::default()
     }
 
-    /// Called at each change to the shared state, while the state reflects exactly that change.
+    /// Called immediately after each change to the shared state.
     ///
     /// Most changes are relevant to only a few checks. Mark implementations `#[inline(always)]` so that an irrelevant change costs
-    /// only a comparison. A real call would also copy the change.
+    /// only a comparison. A call that is not inlined would also have to copy the `ObservedChange` argument.
     fn follow(&mut self, _ctx: CheckContext<'_>, _shared: Shared<'_>, _change: ObservedChange<'_>) {}
 
     /// Returns whether `observe` should be called for this event. Other events cost the check nothing.
@@ -126,7 +126,7 @@ macro_rules! checks {
             /// Passes an event to every check that observes events of that kind.
             #[inline(always)]
             pub(super) fn observe(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>) {
-                // In each arm, the compiler knows the kind of event and keeps only the checks that can observe that kind. The
+                // In each match arm, the compiler knows the kind of event and removes the checks that do not observe that kind. The
                 // distinct const parameters prevent the compiler from merging the arms.
                 match &ctx.event.fact {
                     Fact::Network(_) => self.observe_kind::<0>(ctx, shared),

@@ -36,7 +36,7 @@ pub struct Promises {
     pub voters_unbounded: bool,
     /// The broker defaults for retention and compaction.
     pub topic_defaults: TopicConfig,
-    /// The time, measured by a broker's own clock, within which the broker runs at least two retention checks.
+    /// The time within which a broker runs at least two retention checks, measured by the broker's own clock.
     pub retention_patience: Duration,
     /// The processing guarantees of each consumer application.
     pub processing: BTreeMap<ProcessId, Processing>,
@@ -46,8 +46,8 @@ pub struct Promises {
     pub exactly_once: BTreeSet<String>,
     /// The checks that the expectation names. These checks always affect the verdict.
     pub named: BTreeSet<String>,
-    /// The standalone consumers that are expected to keep reading while they run, because their applications process quickly and
-    /// issue no commands.
+    /// The standalone consumers that are expected to read continuously. Their applications process records quickly and send no
+    /// commands to the consumer.
     pub steady_readers: BTreeSet<ProcessId>,
     /// The start time and topics of each client. Only the client summary uses this field, because a client that cannot start emits
     /// no events.

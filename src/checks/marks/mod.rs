@@ -36,7 +36,8 @@ impl Marks {
     /// Processes an event. Events must be passed in step order.
     #[inline]
     pub fn observe(&mut self, event: &Event) {
-        // These events make up two thirds of a trace. They trigger no coverage point and change no tracked state.
+        // `MessageSent` and `MessageDelivered` events make up two thirds of a trace. These events trigger no coverage point and
+        // change no tracked state.
         if let Fact::Network(NetworkFact::MessageSent { .. } | NetworkFact::MessageDelivered { .. }) = &event.fact {
             return;
         }

@@ -24,8 +24,8 @@ pub fn cause_of(event: &Event) -> Option<Step> {
     }
 }
 
-/// Returns an event that explains `event` better than its direct cause. A new leader is explained by its election, an election by
-/// the fencing of the old leader, and a fencing by the failure that blocked the broker's heartbeats.
+/// Returns an event that explains `event` better than its direct cause. A new leader is explained by its election, and an election
+/// is explained by the fencing of the old leader. A fenced broker is explained by the failure that blocked its heartbeats.
 fn reason_of(events: &[Event], event: &Event) -> Option<Step> {
     if let Fact::Network(NetworkFact::MessageDelivered { sent, .. }) = &event.fact {
         return what_held(events, *sent, event.step);
@@ -69,7 +69,7 @@ fn what_held(events: &[Event], sent: Step, arrived: Step) -> Option<Step> {
     let [from, to] = [sent, arrived].map(|step| usize::try_from(step.0).unwrap_or(usize::MAX));
     let is_held =
         |event: &&Event| matches!(&event.fact, Fact::Network(NetworkFact::MessageHeld { sent: held, .. }) if *held == sent);
-    // Use the last such event, because the message may have been lost more than once.
+    // Use the last event that delayed the message, because the message may have been lost more than once.
     events.get(from..to)?.iter().rev().find(is_held).map(|event| event.step)
 }
 

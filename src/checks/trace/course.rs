@@ -55,7 +55,7 @@ impl Course {
         view
     }
 
-    /// Returns the view at `step`. If `from` is an earlier view that is close to `step`, replay continues from there instead of
+    /// Returns the view at `step`. If the view `from` is at a slightly earlier step, events are replayed from that view instead of
     /// from a checkpoint.
     #[must_use]
     pub fn view_from(&self, events: &[Event], from: &View, step: Step) -> View {

@@ -13,8 +13,8 @@ use tribunal_model::time::Duration;
 /// The length of the window before a step over which request rates and latencies are measured.
 pub const WINDOW: Duration = Duration::from_secs(1);
 
-/// The maximum number of events to scan for one window, which keeps stepping through a long run fast. If the limit is reached,
-/// rates are measured over a shorter period.
+/// The maximum number of events to scan when computing request rates and latencies. The limit keeps stepping through a long run
+/// fast. If the limit is reached, rates are measured over a shorter period.
 const WINDOW_EVENTS: usize = 20_000;
 
 /// The gauges that are always shown, even when no process reports them.
@@ -63,8 +63,8 @@ impl Dashboard {
         dashboard
     }
 
-    /// Returns the metrics at a view's step. Gauges are summed over all running processes, except for consumer lag, which is a
-    /// maximum. ISR changes are counted from the start of the run.
+    /// Returns the metrics at the step of `view`. Gauges are summed over all running processes, except for consumer lag, which
+    /// reports the maximum. ISR changes are counted from the start of the run.
     #[must_use]
     pub fn at(&self, events: &[Event], view: &View) -> Vec<Reading> {
         let mut sums: SortedMap<&str, u64> = GAUGES.into_iter().map(|name| (name, 0)).collect();

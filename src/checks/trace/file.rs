@@ -84,7 +84,8 @@ impl Trace {
         self.write_to(path).map_err(|why| unwritable(path, &why))
     }
 
-    /// Reads a trace file, which may be compressed with gzip. Returns any [`TraceError`] except `Unwritable` on failure.
+    /// Reads a trace file, which may be compressed with gzip. On failure, the error can be any [`TraceError`] variant except
+    /// `Unwritable`.
     pub fn read(path: &Path) -> Result<Self, TraceError> {
         let shown = path.display().to_string();
         let mut bytes = Vec::new();
@@ -149,8 +150,8 @@ impl Trace {
             let before = body;
             let event = Event::take(&mut body).map_err(|fault| (at, fault))?;
             let used = before.len() - body.len();
-            // Exclude the source location that follows the event, because the hash must not depend on the build that recorded the
-            // run.
+            // Exclude the source location index that follows the encoded event, because the hash must not depend on the build that
+            // recorded the run.
             hasher.update(before.get(..used).unwrap_or_default());
             if u64::from(event.step.0) != index {
                 let why = format!("the event is labeled as step {}", event.step.0);

@@ -49,20 +49,21 @@ pub fn opening(events: &[Event]) -> Option<Step> {
     events.iter().find(opens).map(|event| event.step)
 }
 
-/// Returns the last key event before the [`opening`].
+/// Returns the last key event before the step that [`opening`] returns.
 #[must_use]
 pub fn before_opening(events: &[Event]) -> Option<Step> {
     find::previous(events, opening(events)?, Event::is_beat)
 }
 
-/// Divides a run's key events into at most roughly `lines` parts. The steps in `violations` are always shown, even if they are not
-/// key events.
+/// Divides a run's key events into parts, aiming for no more than `lines` parts. The steps in `violations` are always shown, even
+/// if they are not key events.
 #[must_use]
 pub fn fold(events: &[Event], names: &Names, violations: &[Step], lines: usize) -> Vec<Part> {
     divide(&classify(events, names, violations, opening(events)), events, names, lines)
 }
 
-/// Like [`fold`], but covers only the key events after `after` and up to `until`. The summaries reveal nothing about later events.
+/// Like [`fold`], but covers only the key events from the step after `after` up to the step `until`. The summaries reveal nothing
+/// about later events.
 #[must_use]
 pub fn fold_between(
     events: &[Event],
@@ -124,7 +125,7 @@ enum FoldSubject {
 }
 
 impl FoldSubject {
-    /// Returns the singular noun that counts events in this category, and the text that follows the noun.
+    /// Returns the singular noun that a summary line uses for events in this category, and the text that follows the noun.
     fn nouns(self) -> (&'static str, &'static str) {
         match self {
             Self::Fault => ("fault", ""),
@@ -179,12 +180,12 @@ struct Beat {
     subject: FoldSubject,
     importance: Importance,
     /// The number of events of the same kind before or after this event, whichever is smaller. For routine events, only earlier
-    /// events count, so that a record's path from producer to consumer is shown once.
+    /// events count. As a result, the output shows just one example of a record's path from producer to consumer.
     from_end: usize,
 }
 
-/// The number of events of each kind to show at the start of the run. Except for routine events, the same number is also shown at
-/// the end.
+/// The number of events of each kind to show at the start of the run. For events that are not routine, the same number of events is
+/// also shown at the end of the run.
 #[derive(Clone, Copy)]
 struct Limits {
     routine: usize,
@@ -192,7 +193,7 @@ struct Limits {
     key: usize,
 }
 
-/// The limits to try, from least to most restrictive.
+/// The limits on the number of events shown, ordered from least to most restrictive.
 const LIMITS: [(Importance, usize); 21] = [
     (Importance::Routine, 32),
     (Importance::Routine, 16),
@@ -364,7 +365,7 @@ fn client_subject(fact: &ClientFact) -> FoldSubject {
     }
 }
 
-/// Returns the partition of an event that brokers emit for both internal and regular partitions.
+/// Returns the partition that an event refers to, for the kinds of events that brokers emit for both internal and regular topics.
 #[must_use]
 pub fn partition(fact: &Fact) -> Option<TopicPartition> {
     match fact {

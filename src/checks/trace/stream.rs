@@ -24,7 +24,7 @@ use tribunal_model::time::{Instant, Trail};
 pub struct TraceStream {
     path: PathBuf,
     file: BufWriter<File>,
-    /// The first event, which is rewritten on each save.
+    /// The first event of the run, which is rebuilt each time the trace is saved.
     first: Option<(Event, u16)>,
     sources: Vec<Source>,
     by_address: SortedMap<usize, u16>,
@@ -101,7 +101,7 @@ impl TraceStream {
         })
     }
 
-    /// Writes the events so far to a trace file for `run`. Returns [`TraceError::Unwritable`] on failure.
+    /// Writes the events recorded so far to a trace file. `run` describes the run. Returns [`TraceError::Unwritable`] on failure.
     pub fn save(&mut self, path: &Path, run: RunFacts) -> Result<(), TraceError> {
         self.write_to(path, run).map_err(|why| unwritable(path, &why))
     }
@@ -136,7 +136,7 @@ impl TraceStream {
 }
 
 /// Builds the first and last events for the trace of an unfinished run. The first event is rebuilt from `run`, because the original
-/// `first` may list fewer processes. `count` is the number of events so far.
+/// event in `first` may list fewer processes. `count` is the number of events so far.
 #[must_use]
 pub fn ends(first: &Event, count: u64, last: Instant, run: RunFacts) -> (Event, Event) {
     let started = Event { fact: Fact::World(WorldFact::RunStarted { run: Arc::new(run) }), ..first.clone() };

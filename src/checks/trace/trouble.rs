@@ -2,7 +2,7 @@
 //! disk or a lost message.
 //!
 //! Timeouts and lost connections are not messages, so no chain of events leads from them back to the failure. This module therefore
-//! searches the servers that the client contacted and the servers that those depend on.
+//! examines the servers that the client contacted, and any servers that the contacted servers depend on.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,8 @@ use tribunal_model::event::{ClientFact, CloseReason, ControllerFact, DiskFault, 
 use tribunal_model::ids::{ProcessId, Step, TopicPartition};
 use tribunal_model::time::{Duration, Instant};
 
-/// The assumed duration of a call whose start has no event. The value is the default for `request.timeout.ms`.
+/// The assumed duration of a client call if no event reports when the call started. The value is the default for
+/// `request.timeout.ms`.
 const CALL_MAX: Duration = Duration(30_000_000);
 
 /// Returns the step of the problem that caused a failed call or a lost connection. Returns `None` for other events, or if no
@@ -24,7 +25,7 @@ pub(super) fn behind(events: &[Event], event: &Event) -> Option<Step> {
         }
         Fact::Client(fact) => {
             let partition = failed(fact)?;
-            // If a response or a closed connection triggered the failure, that event already explains the failure.
+            // If a response or a closed connection made the call fail, that event is already a sufficient explanation.
             let cause = event.trail.cause.some().and_then(|step| before.get(usize::try_from(step.0).ok()?));
             if let Some(Fact::Network(NetworkFact::ConnectionClosed { .. } | NetworkFact::MessageDelivered { .. })) =
                 cause.map(|cause| &cause.fact)

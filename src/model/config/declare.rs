@@ -28,7 +28,7 @@ pub struct Key {
     pub kafka: &'static str,
     /// The default in the `fast` profile.
     pub fast: &'static str,
-    /// The inclusive bounds of a numeric key.
+    /// The inclusive bounds of a numeric configuration value.
     pub range: Option<(i64, i64)>,
 }
 
@@ -61,7 +61,7 @@ macro_rules! config {
         pub struct $name { $($(#[doc = $doc])+ pub $field: $type),* }
 
         impl $name {
-            /// All modeled keys.
+            /// All configuration keys that the simulator models.
             pub const KEYS: &[$crate::config::Key] = &[$($crate::config::Key {
                 name: $key,
                 doc: concat!($($doc),+),
@@ -80,7 +80,7 @@ macro_rules! config {
                 Self { $($field: $crate::config::Value::parse(pick($kafka, $fast)).expect("the declared defaults are valid")),* }
             }
 
-            /// Returns the value of a key as text, or `None` if the key is not modeled.
+            /// Returns the value of a configuration key as text, or `None` if the simulator does not model the key.
             #[must_use]
             pub fn get(&self, key: &str) -> Option<String> {
                 match key {
@@ -89,8 +89,8 @@ macro_rules! config {
                 }
             }
 
-            /// Sets a key from its text value. Returns a [`ConfigError`](crate::config::ConfigError) if the key is unknown or the
-            /// value is invalid.
+            /// Sets a configuration key from its text value. Returns a [`ConfigError`](crate::config::ConfigError) if the key is
+            /// unknown or the value is invalid.
             pub fn set(&mut self, key: &str, value: &str) -> Result<(), $crate::config::ConfigError> {
                 match key {
                     $($key => {

@@ -13,11 +13,12 @@ pub struct GroupTimings {
 }
 
 impl GroupTimings {
-    /// The names of the per-group keys, in field order.
+    /// The names of the per-group configuration keys, in field order.
     pub const KEYS: [&str; 3] =
         ["consumer.session.timeout.ms", "consumer.heartbeat.interval.ms", "consumer.assignment.interval.ms"];
 
-    /// Applies the group's overrides in `own`, whose values are in whole milliseconds, to the broker's defaults.
+    /// Applies the group's configuration overrides to the broker's defaults. `own` yields the overrides, with values in whole
+    /// milliseconds.
     #[must_use]
     pub fn new<'a>(config: &BrokerConfig, own: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
         let mut timings = Self {

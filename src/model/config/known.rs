@@ -1,17 +1,18 @@
 //! All configuration keys that a scenario or client may use, read from `kafka-4.3.0.tsv` in this directory. The structs in the
-//! neighboring modules hold the modeled keys. All other keys are accepted, and the verdict lists them as having no effect.
+//! neighboring modules hold the configuration keys that the simulator models. All other keys in the table are accepted, and the
+//! run's report lists them as having no effect.
 //!
-//! Each row contains a key's owner, name, type, default and range, separated by tabs. A trailing `yes` marks a key that brokers
-//! omit from DescribeConfigs responses (`ConfigKey.internalConfig`). In the table, `null` is Kafka's null, `""` is an empty string,
-//! `required` marks a key without a default, and `-` marks a key without a range.
+//! Each row contains a configuration key's component, name, type, default and range, separated by tabs. A trailing `yes` marks a
+//! key that brokers omit from DescribeConfigs responses (`ConfigKey.internalConfig`). In the table, `null` is Kafka's null, `""` is
+//! an empty string, `required` marks a key without a default, and `-` marks a key without a range.
 //!
 //! A short Java program generated the rows from Apache Kafka 4.3.0. The program printed every `ConfigKey` in
 //! `KafkaConfig.configDef()`, `LogConfig.configDefCopy()`, `ProducerConfig.configDef()` and `ConsumerConfig.configDef()`. Defaults
 //! were formatted with `ConfigDef.convertToString` (with the word `class` removed from class names), and each range is the string
 //! form of the key's validator.
 //!
-//! The rows of type `undefined` at the end of the table are keys that those four `ConfigDef`s do not define. In these rows, the
-//! range column explains why the key is listed.
+//! The rows of type `undefined` at the end of the table are configuration keys that those four `ConfigDef`s do not define. In these
+//! rows, the range column explains why the key is listed.
 
 use std::sync::LazyLock;
 
@@ -19,15 +20,15 @@ use super::Owner;
 
 const TABLE: &str = include_str!("kafka-4.3.0.tsv");
 
-/// The server keys that have no effect in the simulator, sorted by name.
+/// The server configuration keys that have no effect in the simulator, sorted by name.
 pub static BROKER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Broker));
-/// The topic keys that have no effect in the simulator, sorted by name.
+/// The topic configuration keys that have no effect in the simulator, sorted by name.
 pub static TOPIC: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Topic));
-/// The producer keys that have no effect in the simulator, sorted by name.
+/// The producer configuration keys that have no effect in the simulator, sorted by name.
 pub static PRODUCER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Producer));
-/// The consumer keys that have no effect in the simulator, sorted by name.
+/// The consumer configuration keys that have no effect in the simulator, sorted by name.
 pub static CONSUMER: LazyLock<Vec<&str>> = LazyLock::new(|| without_effect(Owner::Consumer));
-/// The group keys that have no effect in the simulator.
+/// The group configuration keys that have no effect in the simulator.
 pub static GROUP: LazyLock<Vec<&str>> = LazyLock::new(|| rows_of("group").map(|row| row.name).collect());
 
 /// One row of the table of configuration keys.
@@ -52,7 +53,7 @@ impl Row {
     }
 }
 
-/// Returns all keys of `owner`, including keys that are not modeled.
+/// Returns all configuration keys of the component `owner`, including keys that the simulator does not model.
 pub fn rows(owner: Owner) -> impl Iterator<Item = Row> {
     rows_of(owner.word())
 }

@@ -14,39 +14,40 @@ pub enum Owner {
     Consumer,
 }
 
-/// The result of looking up a key.
+/// The result of looking up a configuration key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lookup {
-    /// A key that the simulator models.
+    /// A configuration key that the simulator models.
     Modelled(&'static Key),
-    /// A server key that sets the default for a topic key.
+    /// A server configuration key that sets the default for a topic configuration key.
     TopicDefault(&'static Synonym),
-    /// A Kafka key that has no effect in the simulator.
+    /// A Kafka configuration key that has no effect in the simulator.
     Known,
-    /// A key that Kafka does not define.
+    /// A configuration key that Kafka does not define.
     Unknown(Hint),
 }
 
-/// A suggestion for correcting an unknown key.
+/// A suggestion for correcting an unknown configuration key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hint {
-    /// A key with a similar name.
+    /// A configuration key with a similar name.
     Nearest(&'static str),
-    /// The server-level name of the topic key that the user wrote.
+    /// The user wrote the topic-level name of a setting. The variant holds the corresponding server-level name.
     ServerName(&'static str),
-    /// The topic-level name of the server key that the user wrote.
+    /// The user wrote the server-level name of a setting. The variant holds the corresponding topic-level name.
     TopicName(&'static str),
-    /// The key is valid, but belongs to a different kind of component.
+    /// The configuration key is valid, but belongs to a different kind of component.
     BelongsTo(Owner),
     Nothing,
 }
 
-/// A server key that sets the default for a topic key.
+/// A server configuration key that sets the default for a topic configuration key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Synonym {
     pub server: &'static str,
     pub topic: &'static str,
-    /// The factor that converts the server key's unit to the topic key's unit, such as 3,600,000 for hours to milliseconds.
+    /// The factor that converts a value from the unit of the server setting to the unit of the topic setting. For example, the
+    /// factor from hours to milliseconds is 3,600,000.
     pub factor: u64,
 }
 
@@ -98,7 +99,7 @@ impl Owner {
         }
     }
 
-    /// Returns the modeled keys.
+    /// Returns the configuration keys that the simulator models.
     #[must_use]
     pub fn keys(self) -> &'static [Key] {
         match self {
@@ -109,7 +110,7 @@ impl Owner {
         }
     }
 
-    /// Returns the keys that have no effect in the simulator.
+    /// Returns the configuration keys that have no effect in the simulator.
     #[must_use]
     pub fn known(self) -> &'static [&'static str] {
         match self {
@@ -120,13 +121,13 @@ impl Owner {
         }
     }
 
-    /// Returns the keys that set topic defaults.
+    /// Returns the server configuration keys that set topic defaults.
     #[must_use]
     pub fn synonyms(self) -> &'static [Synonym] {
         if self == Self::Broker { SYNONYMS } else { &[] }
     }
 
-    /// Returns the names of all keys, starting with the modeled keys.
+    /// Returns the names of all configuration keys, starting with those that the simulator models.
     pub fn names(self) -> impl Iterator<Item = &'static str> {
         let modelled = self.keys().iter().map(|key| key.name);
         modelled.chain(self.synonyms().iter().map(|synonym| synonym.server)).chain(self.known().iter().copied())
@@ -148,15 +149,16 @@ impl Owner {
         if let Some(synonym) = SYNONYMS.iter().rev().find(|synonym| self == Self::Broker && synonym.topic == name) {
             return Hint::ServerName(synonym.server);
         }
-        // `log.roll.ms` is Kafka's one irregular name. All other server keys for segments start with `log.segment.`.
+        // `log.roll.ms` is an exception to Kafka's naming scheme. All other server configuration keys for segments start with
+        // `log.segment.`.
         if self == Self::Broker && name == "log.segment.ms" {
             return Hint::ServerName("log.roll.ms");
         }
         if let Some(synonym) = SYNONYMS.iter().find(|synonym| self == Self::Topic && synonym.server == name) {
             return Hint::TopicName(synonym.topic);
         }
-        // Check other owners before looking for similar names, because the key may be spelled correctly but placed in the wrong
-        // table.
+        // Check the other components before looking for similar names, because the configuration key may be spelled correctly but
+        // placed in the wrong table of the scenario file.
         if let Some(owner) = Self::ALL.into_iter().find(|owner| owner.names().any(|other| other == name)) {
             return Hint::BelongsTo(owner);
         }

@@ -171,7 +171,8 @@ mod tests {
             assert!(!by_default.enable_idempotence, "{key}");
             assert!(with(key, value).settle_idempotence(true, true).is_err(), "{key}");
         }
-        // Since Kafka 4.0, too many in-flight requests are rejected even if idempotence is only the default.
+        // Since Kafka 4.0, a `max.in.flight.requests.per.connection` above 5 is rejected even if idempotence is enabled only by
+        // default.
         assert!(with("max.in.flight.requests.per.connection", "6").settle_idempotence(false, false).is_err());
         let mut usual = with("acks", "all");
         usual.settle_idempotence(true, false).expect("Kafka's defaults");

@@ -51,7 +51,7 @@ const fn key(owner: Owner, name: &'static str, since: Release, value: &'static s
     ReleaseRow { setting: Setting::Key(owner, name), since, kafka: value, fast: value, source }
 }
 
-/// Creates a row for a key that has a different default in the `fast` profile.
+/// Creates a row for a configuration key that has a different default in the `fast` profile.
 const fn scaled(
     owner: Owner,
     name: &'static str,
@@ -80,7 +80,7 @@ const TABLE: &[ReleaseRow] = &[
     rule("prevote", release(4, 0), "on", "KIP-996, KAFKA-16164"),
     rule("check-quorum", OLDEST, "off", "a quorum leader never resigns on its own (KIP-595)"),
     rule("check-quorum", release(3, 7), "on", "KAFKA-15489"),
-    // No release ever changed voters without this guard, because voter changes were not supported before 3.9.
+    // Every release that supports voter changes has `reconfig-guard`, because voter changes were not supported before 3.9.
     rule("reconfig-guard", OLDEST, "on", "part of KIP-853 since its first release (3.9)"),
     rule("voter-uuid", OLDEST, "off", "a voter is identified by its node id only, regardless of its disk (KIP-595)"),
     rule("voter-uuid", release(3, 9), "on", "KIP-853: kraft.version 1"),
@@ -184,7 +184,8 @@ impl Release {
         variants
     }
 
-    /// Returns the keys of `owner` whose defaults differ between releases, with their values in this release.
+    /// Returns the configuration keys of the component `owner` whose defaults differ between releases, with their values in this
+    /// release.
     pub fn defaults(self, owner: Owner, profile: Profile) -> impl Iterator<Item = (&'static str, &'static str)> {
         self.rows().filter_map(move |row| match row.setting {
             Setting::Key(whose, name) if whose == owner => Some((name, row.in_profile(profile))),
@@ -192,7 +193,8 @@ impl Release {
         })
     }
 
-    /// Returns one line per setting that cites the change that introduced its value, such as `acks = all (KIP-679)`.
+    /// Returns one line for each setting, with the setting's value and the KIP or issue that introduced that value. An example is
+    /// `acks = all (KIP-679)`.
     #[must_use]
     pub fn sources(self) -> Vec<String> {
         let name = |setting| match setting {

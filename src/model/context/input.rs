@@ -237,6 +237,6 @@ pub struct ReplyTo {
     pub purpose: Purpose,
     /// The correlation id of the request.
     pub correlation: CorrelationId,
-    /// The step at which the request was sent, which becomes the origin of a later response.
+    /// The step at which the request was sent. A later response uses this step as the `origin` of its `Trail`.
     pub origin: Step,
 }

@@ -54,8 +54,8 @@ pub trait Disk {
     /// Appends to a file, creating the file if necessary, and returns the position of the first byte written. Fails with
     /// [`StorageError::Io`] or [`StorageError::DiskFull`].
     fn append(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError>;
-    /// Reads `count` bytes starting at position `at`. The read does not copy if a single append wrote all of the bytes. Fails with
-    /// [`StorageError::NoSuchFile`], [`StorageError::ShortRead`] or [`StorageError::Io`].
+    /// Reads `count` bytes starting at position `at`. The bytes are not copied if they were all written by a single append. Fails
+    /// with [`StorageError::NoSuchFile`], [`StorageError::ShortRead`] or [`StorageError::Io`].
     fn read(&mut self, file: FilePath, at: u64, count: u64) -> Result<Bytes, StorageError>;
     /// Returns the length of a file in bytes, or `None` if the file does not exist.
     fn len(&mut self, file: FilePath) -> Option<u64>;
@@ -113,7 +113,7 @@ pub struct Moment {
     pub mono: Instant,
     /// The process's wall clock, which may be skewed and may jump.
     pub wall: Timestamp,
-    /// The cause and origin of the input.
+    /// The event that triggered the input, and the request that the input belongs to.
     pub trail: Trail,
 }
 
@@ -158,20 +158,21 @@ impl<'a> Context<'a> {
         self.moment.wall
     }
 
-    /// Returns the cause and origin of the current work. Store the trail with any delayed operation or timer.
+    /// Returns the event that triggered the current work and the request that the work belongs to. Store the returned `Trail` with
+    /// any delayed operation or timer.
     #[must_use]
     pub fn trail(&self) -> Trail {
         self.moment.trail
     }
 
-    /// Returns the step of the most recent event in the run, for use as the cause of any delayed operations that the event
+    /// Returns the step of the most recent event in the run. Use this step as the cause of any delayed operations that the event
     /// completes.
     #[must_use]
     pub fn latest(&self) -> Step {
         self.out.next_step.0.checked_sub(1).map_or(Step::NONE, Step)
     }
 
-    /// Restores the trail of a delayed operation, so that subsequent events are attributed to that operation.
+    /// Restores the `Trail` that was saved with a delayed operation, so that subsequent events are attributed to that operation.
     pub fn resume(&mut self, trail: Trail) {
         self.moment.trail = trail;
     }
@@ -181,14 +182,14 @@ impl<'a> Context<'a> {
         self.choices.choose(kind, subject, odds)
     }
 
-    /// Emits an event and returns its step, for use as the cause of any delayed operations that the event completes.
+    /// Emits an event and returns its step. Use this step as the cause of any delayed operations that the event completes.
     #[track_caller]
     pub fn emit(&mut self, fact: impl Into<Fact>) -> Step {
         self.emit_at(fact.into(), self.moment.trail, Location::caller())
     }
 
-    /// Sends a request over this process's connection to `to` for `purpose`, opening the connection if necessary. Requests on one
-    /// connection may be lost but are never reordered.
+    /// Sends a request to the server `to` over the connection with the given `purpose`, opening the connection if necessary.
+    /// Requests on one connection may be lost but are never reordered.
     #[track_caller]
     pub fn request(&mut self, to: ProcessId, purpose: Purpose, correlation: CorrelationId, request: Request) {
         if !self.out.count_effect() {
@@ -226,15 +227,16 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Closes the connection on which a request arrived. A server does this when it has no other way to report an error.
+    /// Closes the connection on which a request arrived. A server closes the connection when it has no other way to report an
+    /// error.
     pub fn disconnect(&mut self, reply_to: ReplyTo) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::Disconnect { reply_to });
         }
     }
 
-    /// Passes a reply to the service that owns this process. The reply produces no event, and is lost if the process crashes while
-    /// handling the current input.
+    /// Passes a reply from a Kafka client to the service (the user's program) that runs in this process. The reply produces no
+    /// event, and is lost if the process crashes while handling the current input.
     pub fn hand_over(&mut self, reply: ServiceReply) {
         if self.out.count_effect() {
             self.out.effects.push(Effect::HandOver(Box::new(reply)));
@@ -285,8 +287,9 @@ impl<'a> Context<'a> {
     }
 }
 
-/// Writes count as effects and are dropped once the process has crashed. Reads still work after a crash, because their results can
-/// no longer affect anything. The context records every failure (see [`Context::take_disk_failures`]).
+/// Disk writes count as side effects of the current input and are dropped once the process has crashed. Reads still work after a
+/// crash, because their results can no longer affect anything. The context records every failure (see
+/// [`Context::take_disk_failures`]).
 impl Disk for Context<'_> {
     fn append(&mut self, file: FilePath, bytes: Bytes) -> Result<u64, StorageError> {
         if !self.out.count_effect() {

@@ -1,6 +1,7 @@
-//! The output of one call of `step`: events, messages, and the effect counter that lets a process crash partway through the call.
+//! The output of one call of `step`, which consists of events and messages. This module also counts the call's side effects, so
+//! that a process can crash partway through the call.
 //!
-//! The context fills the outbox, and the simulator drains it.
+//! The `Context` fills the outbox, and the simulator drains it.
 
 use std::panic::Location;
 use std::sync::Arc;
@@ -53,7 +54,7 @@ pub struct Outgoing {
     /// The step of the message's [`NetworkFact::MessageSent`](crate::event::NetworkFact::MessageSent) event, which identifies the
     /// message.
     pub sent: Step,
-    /// The step of the originating request, which the receiver's events use as their origin.
+    /// The step at which the originating request was sent. The receiver's events use this step as the `origin` of their `Trail`.
     pub origin: Step,
     /// The recipient of the message.
     pub to: ProcessId,
@@ -80,25 +81,25 @@ pub enum Payload {
     },
 }
 
-/// Collects the events and effects of one call of `step`, in order.
+/// Collects the events and side effects of one call of `step`, in order.
 ///
-/// Disk operations and sends share one effect counter. After effect number `last_effect`, the process keeps running until it
-/// attempts another effect. The process crashes at that point, and the outbox drops that effect and all later effects and events.
-/// Every completed effect therefore has its event, provided that the state machine emits the event before attempting the next
-/// effect.
+/// Each disk operation and each sent message counts as one side effect. After side effect number `last_effect`, the process keeps
+/// running until it attempts another side effect. The process crashes at that point, and the outbox drops the attempted operation
+/// and everything after it. Every completed side effect is therefore reported, provided that the state machine emits the
+/// corresponding event before it attempts the next operation.
 #[derive(Debug, Default)]
 pub struct Outbox {
     /// The events emitted so far, each with the source location that emitted it.
     pub events: Vec<(Event, &'static Location<'static>)>,
-    /// The effects produced so far.
+    /// The side effects produced so far.
     pub effects: Vec<Effect>,
     /// The step of the next event.
     pub next_step: Step,
-    /// The number of effects completed so far.
+    /// The number of side effects completed so far.
     pub effect_count: u32,
-    /// The one-based number of the last effect that completes before a crash, or `None` if no crash is planned.
+    /// The one-based number of the last side effect that completes before a crash, or `None` if no crash is planned.
     pub last_effect: Option<u32>,
-    /// Whether the process has crashed by attempting an effect after `last_effect`.
+    /// Whether the process has crashed by attempting a side effect after `last_effect`.
     pub is_dead: bool,
     /// The process's connections that are still being established.
     pub connecting: Vec<(ProcessId, Purpose)>,
@@ -113,7 +114,7 @@ impl Outbox {
         Self { next_step, ..Self::default() }
     }
 
-    /// Counts an effect. Returns `false` if the process crashed before the effect.
+    /// Counts a side effect. Returns `false` if the process crashes before it can perform the side effect.
     pub(super) fn count_effect(&mut self) -> bool {
         self.is_dead |= self.last_effect.is_some_and(|last| self.effect_count >= last);
         self.effect_count += u32::from(!self.is_dead);

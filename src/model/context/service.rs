@@ -1,7 +1,8 @@
 //! The calls that a service makes on its Kafka clients, and the replies to those calls.
 //!
 //! A service is a user program that runs inside the simulation as one process with any number of clients. The service's code runs
-//! in a host, outside the state machines. The host passes each call in as a command and collects the replies as effects.
+//! outside the state machines, in a separate host component. The host passes each call to the client's state machine as a `Command`
+//! and receives each reply as an `Effect`.
 
 use bytes::Bytes;
 
@@ -74,7 +75,7 @@ pub enum ClientCall {
 #[derive(Clone, Debug, PartialEq)]
 pub struct ServiceReply {
     pub client: u8,
-    /// The number of the call that this reply belongs to.
+    /// The `number` of the `ServiceCall` that this reply belongs to.
     pub number: u32,
     pub reply: ClientReply,
 }

@@ -398,7 +398,8 @@ impl Field for FileName {
     }
 }
 
-/// Returns the number that is added to a file name's base tag to identify the segment part.
+/// Returns the number that identifies the kind of segment file (log or index) in the encoding. The number is added to the file
+/// name's base tag.
 fn number_of(part: Part) -> u8 {
     match part {
         Part::Batches => 0,

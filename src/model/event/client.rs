@@ -143,14 +143,15 @@ facts! {
 /// The maximum number of events that [`sent_key`] searches, so that formatting one line never scans the whole run.
 const SEARCHED_MAX: u32 = 4_096;
 
-/// Returns the quoted key of a record, which identifies the record until it has an offset.
+/// Returns a record's key in quotes. Event texts use the key to identify a record that has no offset yet.
 fn quoted_key(record: &SentRecord, partition: TopicPartition, ctx: TextContext<'_>) -> String {
     record.key.as_ref().map_or_else(|| "a record".to_owned(), |key| format!("\"{}\"", ctx.key(partition, Some(key))))
 }
 
 /// Returns the quoted key of the record that `event` is about, by searching backward for the event that sent the record.
 fn sent_key(send: SendId, partition: TopicPartition, event: &Event, ctx: TextContext<'_>) -> String {
-    // A record is sent shortly before the request that carries it. A record that timed out has no such request.
+    // A record is passed to the producer shortly before the request that carries it is sent. A record that timed out in the
+    // producer has no such request.
     let starts = [event.trail.origin.some(), Some(event.step)].into_iter().flatten();
     let steps = starts.flat_map(|start| (start.0.saturating_sub(SEARCHED_MAX)..=start.0).rev());
     let mut earlier = steps.filter_map(|step| event_at(ctx.events, Step(step)));

@@ -22,8 +22,8 @@
 macro_rules! facts {
     (@text $ctx:ident [$($field:ident)*] = $function:ident ($($given:tt)*)) => { $function($($given)*) };
     (@text $ctx:ident [$($field:ident)*] $mark:ident $text:literal $(($($arg:ident = $value:expr),+ $(,)?))?) => {{
-        // The argument expressions see the raw fields. The format string sees the fields wrapped with the run's names, and an
-        // argument shadows a field with the same name.
+        // The argument expressions receive the raw field values. The format string receives wrappers that display each field with
+        // the run's topic and process names. An argument shadows a field with the same name.
         $(let given = ($($value,)+);)?
         $(#[allow(unused_variables, reason = "an event's text does not have to use every field")] let $field = $ctx.named($field);)*
         $(let ($($arg,)+) = given;)?

@@ -22,7 +22,7 @@ pub fn is_internal(topic: &str) -> bool {
     topic == OFFSETS_TOPIC || topic == super::TRANSACTIONS_TOPIC || topic == "__share_group_state"
 }
 
-/// The key of a group coordinator record.
+/// The key of a record that a group coordinator writes to `__consumer_offsets`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupKey {
     /// A group's committed offset for a partition (`OffsetCommit`).

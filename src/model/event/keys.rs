@@ -54,7 +54,7 @@ impl Keys {
         }
     }
 
-    /// Returns the maximum width of a key in the terminal UI, in columns.
+    /// Returns the maximum width of a record key in the terminal UI, in columns.
     #[must_use]
     pub fn longest(self) -> usize {
         match self {
@@ -63,7 +63,7 @@ impl Keys {
         }
     }
 
-    /// Formats a key as text of at most `most` characters.
+    /// Formats a record key as text of at most `most` characters.
     #[must_use]
     pub fn words(self, key: &[u8], most: usize) -> String {
         if self == Self::Transactions
@@ -82,7 +82,7 @@ impl Keys {
             GroupKey::Target(_, member) => (format!("{group} {member}"), " target"),
             GroupKey::Current(_, member) => (format!("{group} {member}"), " current"),
         };
-        // Append the record type of a member's record only if the result still fits.
+        // For a group member's record, append the record type only if the result still fits.
         let full = format!("{words}{more}");
         readable(if full.chars().count() <= most { full.as_bytes() } else { words.as_bytes() }, most)
     }

@@ -107,9 +107,9 @@ impl Event {
         self.fact.text(self, TextContext { names, events })
     }
 
-    /// Returns whether this is a key event, which `run` prints and the terminal UI stops at. Key events include all failures and
-    /// all changes to records, leadership, membership and guarantees. Heartbeats, metadata log activity and messages whose effect
-    /// has a separate event are not key events.
+    /// Returns whether this is a key event. The `run` command prints key events, and the terminal UI stops at them. Key events
+    /// include all failures and all changes to records, leadership, membership and guarantees. Heartbeats and metadata log activity
+    /// are not key events, and neither are messages whose effect is reported by a separate event.
     #[must_use]
     pub fn is_beat(&self) -> bool {
         self.fact.is_beat(self)

@@ -110,10 +110,11 @@ pub struct MessageFacts {
     /// The first partition that the message refers to.
     pub partition: Option<TopicPartition>,
     /// The offset that the message carries for `partition`. A Fetch request carries the fetch offset, and a Produce response
-    /// carries the base offset. A Fetch response carries the first batch's base offset, the high watermark if the response has no
-    /// batches, or the end offset of the `diverging` epoch if that field is set.
+    /// carries the base offset. A Fetch response carries the first batch's base offset, or the high watermark if the response has
+    /// no batches. If `diverging` is set, a Fetch response carries the end offset of that epoch instead.
     pub offset: Option<Offset>,
-    /// In a Fetch response, the last epoch that the two logs share. The logs diverge at the end of that epoch.
+    /// In a Fetch response, the last epoch that the leader's log and the fetcher's log have in common. The logs diverge at the end
+    /// of that epoch.
     pub diverging: Option<LeaderEpoch>,
     /// The number of record batches in the message.
     pub batches: u16,
@@ -213,7 +214,8 @@ impl Purpose {
         }
     }
 
-    /// Returns a number that distinguishes the random choices made for different purposes.
+    /// Returns a number that identifies the connection's purpose, so that connections with different purposes get independent
+    /// random choices.
     #[must_use]
     pub fn number(self) -> u64 {
         u64::from(self.tag()) | u64::from(self.service_client().unwrap_or(0)) << u8::BITS

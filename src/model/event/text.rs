@@ -41,7 +41,7 @@ pub enum Mark {
 }
 
 impl Mark {
-    /// Returns the character that represents this mark.
+    /// Returns the character that is printed for this symbol.
     #[must_use]
     pub fn sign(self) -> char {
         match self {
@@ -101,7 +101,7 @@ impl<'a> TextContext<'a> {
     }
 }
 
-/// A value paired with the run's names, so that it can be displayed.
+/// A value paired with the names of the run's topics and processes, so that the value can be displayed.
 pub(super) struct Named<'a, T> {
     value: &'a T,
     names: &'a Names,
@@ -216,7 +216,7 @@ impl NamedDisplay for Vec<TopicPartition> {
     }
 }
 
-/// Formats an optional value with `words`, or returns an empty string if the value is `None`.
+/// Formats an optional value with the function `words`, or returns an empty string if the value is `None`.
 pub(super) fn optional<T>(value: Option<T>, words: impl FnOnce(T) -> String) -> String {
     value.map_or_else(String::new, words)
 }

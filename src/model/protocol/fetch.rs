@@ -103,8 +103,8 @@ pub struct LeaderIdAndEpoch {
 }
 
 impl FetchedPartition {
-    /// Returns the offset to show in the trace. In order of preference, this is the divergence offset, the first batch's base
-    /// offset or the high watermark.
+    /// Returns the offset to show in the trace. The result is the divergence offset if there is one, and otherwise the first
+    /// batch's base offset. If there are no batches either, the result is the high watermark.
     fn telling_offset(&self) -> Offset {
         let diverging = self.diverging_epoch.map(|diverging| diverging.end_offset);
         let first = self.batches.first().and_then(|batch| base_offset_of(batch));

@@ -300,7 +300,8 @@ refused! {
     },
     JoinGroupRequest: |request, code| JoinGroupResponse {
         error: Some(code),
-        // -1 means no generation (`JoinGroupResponse.json`), so the member cannot mistake it for a valid generation.
+        // A value of -1 means that there is no generation (`JoinGroupResponse.json`). The member cannot mistake that value for a
+        // valid generation.
         generation: -1,
         protocol: None,
         leader: MemberId::default(),

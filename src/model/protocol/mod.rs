@@ -213,7 +213,8 @@ pub enum Responder {
     Broker,
     /// The active controller, to which brokers forward the requests of clients (KIP-590).
     Controller,
-    /// The leader or another member of the metadata quorum. Brokers also forward client requests to the quorum.
+    /// The leader or another member of the metadata quorum. If a client sends such a request to a broker, the broker forwards it to
+    /// the quorum.
     Quorum,
     /// The leader of the `__consumer_offsets` partition that the group maps to.
     GroupCoordinator,
@@ -304,7 +305,8 @@ apis! { $
     }
 }
 
-// This request is rare and twice as large as any other, so it is boxed to keep the `Request` enum small.
+// A ConsumerGroupHeartbeat request is twice as large as any other request and is rare, so it is boxed to keep the `Request` enum
+// small.
 impl From<ConsumerGroupHeartbeatRequest> for Request {
     fn from(request: ConsumerGroupHeartbeatRequest) -> Self {
         Self::ConsumerGroupHeartbeat(Box::new(request))

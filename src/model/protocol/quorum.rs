@@ -22,8 +22,8 @@ pub struct VoteRequest {
     pub last_epoch: Option<LeaderEpoch>,
     /// The candidate's log end offset.
     pub last_offset: Offset,
-    /// Whether this is a pre-vote, which asks if the voter would grant its vote without changing the state of either node
-    /// (KIP-996).
+    /// Whether this request is a pre-vote (KIP-996). A pre-vote asks whether the voter would grant its vote, and changes the state
+    /// of neither node.
     pub pre_vote: bool,
 }
 

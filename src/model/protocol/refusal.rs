@@ -1,5 +1,5 @@
-//! Builds error responses for requests that a server cannot handle or that time out. The error goes in the response's top-level
-//! error field if there is one, and in every item otherwise.
+//! Builds error responses for requests that a server cannot handle or that time out. If the response has a top-level error field,
+//! the error code is stored there. Otherwise, every item in the response gets the error code.
 
 use super::Response;
 use crate::error::ErrorCode;

@@ -48,7 +48,7 @@ pub struct CleanBatch {
 }
 
 /// Compacts a complete, verified batch, retaining the records for which `keeps` returns true. If the batch retains a tombstone and
-/// has no delete horizon yet, it gets `horizon`. Pass `None` to set no horizon.
+/// has no delete horizon yet, its delete horizon is set to `horizon`. Pass `None` to set no horizon.
 ///
 /// Returns [`StorageError::Corrupt`] or [`StorageError::Truncated`] if the records cannot be decoded.
 pub fn clean(

@@ -175,8 +175,8 @@ pub(super) fn overwrite(batch: &mut [u8], at: usize, field: &[u8]) {
         .copy_from_slice(field);
 }
 
-/// The attribute bits of a batch. Bits 0-2 hold the compression type, followed by the flags for timestamp type, transactional,
-/// control and delete horizon.
+/// The attribute bits of a batch. Bits 0-2 hold the compression type. The next four bits hold the timestamp type, the transactional
+/// flag, the control flag and the delete horizon flag.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Attributes(u16);
 

@@ -6,7 +6,7 @@ use std::fmt;
 
 use crate::error::ErrorCode;
 
-/// The wildcard, which matches all resources of a type when used as a literal name, and all hosts when used as a host.
+/// The ACL wildcard. As a literal resource name, the wildcard matches all resources of a type. As a host, it matches all hosts.
 pub const WILDCARD: &str = "*";
 /// The name of the single resource of type [`ResourceKind::Cluster`].
 pub const CLUSTER_NAME: &str = "kafka-cluster";
@@ -149,8 +149,8 @@ impl Acl {
         (self.principal == client.principal || self.principal == "User:*") && (self.host == client.host || self.host == WILDCARD)
     }
 
-    /// Returns whether the ACL applies to the given operation. Only allow ACLs imply other operations, so denying Read does not
-    /// deny Describe.
+    /// Returns whether the ACL applies to the given operation. Allowing an operation can imply other operations, but denying one
+    /// never does. For example, denying Read does not deny Describe.
     #[must_use]
     pub fn decides(&self, operation: Operation) -> bool {
         use Operation as Op;

@@ -103,7 +103,7 @@ impl<'a> Rights<'a> {
         allowing.iter().any(|allow| !denying.iter().any(|deny| outweighs(deny, allow)))
     }
 
-    /// Returns the deny ACL that blocks the operation, if there is one.
+    /// Returns the ACL that explicitly denies the operation, if there is one.
     #[must_use]
     pub fn denied_by(&self, operation: Operation, kind: ResourceKind, name: &str) -> Option<&'a Acl> {
         self.acls.iter().find(|acl| !acl.allows && acl.covers(kind, name) && acl.concerns(self.client) && acl.decides(operation))

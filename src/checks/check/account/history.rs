@@ -5,8 +5,9 @@
 //! and sarama assign a new timestamp. After a failed attempt, identical content from the same client therefore counts as a retry of
 //! the same record.
 //!
-//! Invariant: if the evidence is ambiguous, two sends count as two records. An application that resends identical content after a
-//! success does so deliberately, so for that content only an identical timestamp indicates a retry.
+//! Invariant: if the evidence is ambiguous, two sends count as two records. If an application sends identical content again after a
+//! successful send, the repetition is assumed to be deliberate. From then on, a send of that content counts as a retry only if its
+//! timestamp is also identical.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use tribunal_model::time::{Instant, Timestamp};
 #[derive(Clone, Debug, Default)]
 pub(super) struct SendHistory {
     contents: BTreeMap<(TopicId, Digest), SentContent>,
-    /// The number of positions assigned in the send order so far.
+    /// The number of records that have been given a position in the send order.
     count: u64,
     /// The failed attempts, which the producer may retry.
     given_up: BTreeMap<Sender, Vec<Attempt>>,
@@ -71,7 +72,7 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Creates the only visible attempt of a send by a simulated producer.
+    /// Creates the attempt for a send by a simulated producer. Only the first attempt of such a send appears in the events.
     pub(super) fn first(at: Instant) -> Self {
         Self { since: at, is_first: true, is_slow: false, of: None }
     }
@@ -266,8 +267,8 @@ mod tests {
 
     #[test]
     fn what_an_application_sends_on_purpose_again_is_there_as_often() {
-        // The first case sends twice within a millisecond. The second case sends periodically and one send fails, so the next send
-        // may or may not be a retry.
+        // In the first case, the application sends the same content twice within a millisecond. In the second case, the application
+        // sends periodically and one send fails, so the next send may or may not be a retry.
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 10, 1, true)]), 1), Some(2));
         assert_eq!(times(&sent(&[(1, 10, 1, true), (1, 20, 1, false), (1, 30, 1, true), (1, 40, 1, true)]), 1), Some(4));
         // An identical timestamp identifies the retry.

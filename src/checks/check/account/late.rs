@@ -1,6 +1,6 @@
 //! Tracks records that were stored after their producer had abandoned the attempt. The operating system retransmits data that a
-//! producer wrote before closing a connection, and Kafka still processes those requests. Brokers deduplicate such attempts for an
-//! idempotent producer, but store them again for any other producer.
+//! producer wrote before closing a connection, and Kafka still processes those requests. If the producer is idempotent, the broker
+//! recognizes a late attempt as a duplicate. Otherwise, the broker stores the records again.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use tribunal_model::event::{ConnectionNumber, Event, NetworkFact};
 use tribunal_model::ids::{ProcessId, Step};
 use tribunal_model::time::{Duration, Instant};
 
-/// The late records of one producer.
+/// The records from one producer that were stored after the producer had closed its connection.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LateRecords {
     pub records: u64,

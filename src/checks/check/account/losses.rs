@@ -1,8 +1,8 @@
 //! Tracks which acknowledged records were lost and why.
 //!
-//! A record is lost if the partition's newest leader does not have the record, even though the leader's log starts early enough. If
-//! the partition has no leader at the end of the run, a record is lost if no replica has it. A lost record is recovered if a
-//! previous leader that has the record takes over again.
+//! A record is lost if the partition's newest leader does not have the record, even though the leader's log start offset has not
+//! passed it. If the partition has no leader at the end of the run, a record is lost if no replica has it. A lost record is
+//! recovered if a previous leader that has the record takes over again.
 //!
 //! Invariant: the records of each partition are sorted by offset.
 
@@ -84,7 +84,7 @@ struct AcknowledgedRecord {
     lost: Option<Cause>,
 }
 
-/// A removal of the offsets from `to` onward from a log.
+/// A removal of all records at or after offset `to` from a log.
 #[derive(Clone, Debug)]
 struct Shrink {
     to: Offset,
@@ -204,8 +204,8 @@ impl Losses {
             return;
         };
         let (Some(copy), Some(records)) = (ledger.copy(event.process), self.partitions.get_mut(&ledger.partition)) else { return };
-        // Use the value from before the election, because the ledger has already truncated the committed log to match the new
-        // leader.
+        // Use the committed end offset from before the election, because the `Ledger` has already truncated the committed log to
+        // match the new leader.
         let committed_end = self.before.first().map_or(Offset::ZERO, |before| before.committed_end);
         // Below this offset, both the new and the previous leader match the committed log, so no record is newly lost or recovered
         // there.
@@ -252,8 +252,8 @@ impl Losses {
         }
     }
 
-    /// Returns the number of acknowledged records from `from` (inclusive) to `to` (exclusive) that are not lost and satisfy
-    /// `counts`.
+    /// Returns the number of acknowledged records from offset `from` (inclusive) to offset `to` (exclusive) that are not lost and
+    /// for which the predicate `counts` returns true.
     pub(super) fn count(&self, partition: TopicPartition, from: Offset, to: Offset, counts: impl Fn(Offset) -> bool) -> u64 {
         let Some(records) = self.partitions.get(&partition) else { return 0 };
         let first = records.all.partition_point(|record| record.offset < from);
@@ -306,7 +306,8 @@ impl Losses {
         {
             return None;
         }
-        // The ledger clears a replaced disk only when the server restarts, but the record is lost as soon as the server crashes.
+        // The `Ledger` clears the logs on a replaced disk only when the server restarts, but the record is lost as soon as the
+        // server crashes.
         if let Some(copy) = ledger.copies().iter().find(has) {
             return Some(Cause { at: Instant::ZERO, by: copy.process, how: How::DiskReplaced });
         }
@@ -349,8 +350,8 @@ impl Occasions {
 impl Records {
     /// Determines why a leader lacks a record. Either the leader's log lost the record, or the leader never had it.
     fn cause(&self, at: Instant, leader: &LogCopy, record: &AcknowledgedRecord, committed_end: Offset) -> Cause {
-        // Check the leader's own losses first. Without such a loss, the leader would have the record regardless of how it was
-        // elected.
+        // First check whether the record was removed from the leader's own log. In that case the removal is the cause, regardless
+        // of how the leader was elected.
         let own = self.shrinks.get(&leader.process).into_iter().flatten();
         if let Some(shrink) = own.rev().find(|shrink| shrink.took(record)) {
             return shrink.cause;

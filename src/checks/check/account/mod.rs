@@ -75,7 +75,7 @@ pub struct ProducerAccount {
     pub stored_and_lost: u64,
     /// The number of records that were stored after the producer had abandoned the attempt and closed its connection.
     pub stored_late: u64,
-    /// The longest time between the closing of a connection and such a late write.
+    /// The longest time between the producer closing a connection and a broker storing a record that was sent on that connection.
     pub latest: Duration,
     /// The longest period during which the producer had records to send but received no acknowledgment.
     pub without_writes: Span,
@@ -84,7 +84,7 @@ pub struct ProducerAccount {
     /// The partition that `partition_without_writes` refers to, such as `orders-0`. The name is empty if no partition had such a
     /// period.
     pub longest_partition: String,
-    /// The time from the producer's first record until the producer knew a partition to send the record to.
+    /// The time from when the producer had its first record until it knew which partition to send the record to.
     pub without_sends: Span,
     /// The number of records that the producer sent.
     pub sends: u64,
@@ -206,7 +206,7 @@ impl AccountFold {
         Self { sends: Sends::of_applications(), ..Self::default() }
     }
 
-    /// Saves the log state that an event may destroy. Must be called before the ledger applies the event.
+    /// Saves the log state that an event may overwrite. This method must be called before the `Ledger` applies the event.
     pub(super) fn prepare(&mut self, event: &Event, ledger: &Ledger) {
         match &event.fact {
             Fact::Log(LogFact::LogTruncated { partition, .. } | LogFact::LogCreated { partition })
@@ -221,15 +221,15 @@ impl AccountFold {
         }
     }
 
-    /// Processes a message being sent or delivered. Such an event changes no log, so this method replaces both `prepare` and
-    /// `observe`.
+    /// Processes a `MessageSent` or `MessageDelivered` event. These events do not change any log, so this method is called instead
+    /// of both `prepare` and `observe`.
     #[inline]
     pub(super) fn observe_message(&mut self, event: &Event, fact: &tribunal_model::event::NetworkFact) {
         self.now = event.at;
         self.late.observe(event, fact);
     }
 
-    /// Processes an event after the ledger has applied it. See [`Sends`] for the meaning of `sender`.
+    /// Processes an event after the `Ledger` has applied it. See [`Sends`] for the meaning of `sender`.
     pub(super) fn observe(&mut self, event: &Event, ledger: &Ledger, sender: ConnectionNumber) {
         self.now = event.at;
         self.losses.note_shrinks(event, ledger);

@@ -5,8 +5,8 @@
 //!
 //! Invariant: if the evidence is ambiguous, a record counts as not having waited, because applications may set their own
 //! timestamps. A timestamp is trusted only if the delay matches a period in which the partition had no leader, or if the producer's
-//! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted if one of them
-//! matches a record in another topic, as happens with Kafka Streams output.
+//! earlier records all arrived within a second of their timestamps. A producer's timestamps are never trusted if the producer has
+//! reused the timestamp of a record in another topic, as Kafka Streams does for its output records.
 
 use std::collections::BTreeMap;
 
@@ -100,7 +100,7 @@ mod tests {
         // The application's clock is 100 s ahead.
         let records =
             [(1, 100_000, 10), (1, 100_010, 15), (1, 100_020, 25), (1, 100_030, 9_030), (1, 105_000, 9_031), (1, 109_100, 9_105)];
-        // Each wait excludes the smallest lag that any record has had before its first attempt.
+        // The smallest lag between any record's timestamp and its first send attempt is subtracted from each wait.
         assert_eq!(waited(&records), [0, 0, 0, 8_995, 4_026, 0]);
     }
 

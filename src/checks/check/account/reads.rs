@@ -1,7 +1,7 @@
 //! Tracks what consumer groups and standalone consumers have read, and how long they went without reading.
 //!
-//! A group's *frontier* is the offset up to which it has read a partition. Records below the frontier that no member ever read form
-//! a *gap*. The cause of a gap is the reason why a position was set beyond it.
+//! A group's *frontier* is the offset up to which it has read a partition. A *gap* is a range of records below the frontier that no
+//! member ever read. Each gap stores the reason why the consumer's position moved past those records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,7 +26,7 @@ struct Gap {
 
 #[derive(Clone, Debug)]
 struct ReadProgress {
-    /// The highest position that any member has reached. A rewind does not lower the frontier, but a log truncation does.
+    /// The highest position that any member has reached. Seeking backward does not lower this offset, but a log truncation does.
     frontier: Offset,
     position: Offset,
     gaps: Vec<Gap>,
@@ -224,7 +224,8 @@ impl ReadAccount {
         order.into_iter().filter_map(account).collect()
     }
 
-    /// Returns the number of records that a group or consumer has not read yet, and its longest wait, including the current wait.
+    /// Returns the number of records that a group or consumer has not read yet, and its longest period without reads. A period that
+    /// is still in progress also counts.
     fn look_at_rest(
         &self,
         reader: &ReaderProgress,
@@ -317,7 +318,7 @@ impl ReaderProgress {
             frontier: Offset::ZERO,
             position: offset,
             gaps: Vec::new(),
-            // The wait starts when the consumer subscribes, not when its position is first set.
+            // The period without reads starts when the consumer subscribes, not when its position is first set.
             read_at: since,
             is_paused: false,
             is_sought: false,
@@ -349,8 +350,8 @@ impl ReaderProgress {
             let is_known = |record: &&ReadRecord| record.offset < progress.frontier;
             self.read_again += poll.records.iter().filter(is_known).count() as u64;
         }
-        // Only a truncation moves the frontier below the position. Without KIP-320, the consumer continues from its position and
-        // misses any records that have since been written below that position.
+        // The consumer's position can be ahead of the highest offset read only after a log truncation. Without KIP-320, the
+        // consumer continues from its position and misses any records that have since been written below that position.
         if from > progress.frontier {
             progress.gaps.push(Gap { from: progress.frontier, to: from, why: PositionReason::Truncation });
         }

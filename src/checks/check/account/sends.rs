@@ -29,7 +29,8 @@ pub(super) struct SendTimes {
     /// The number of sends that took [`NOTICED`] or longer.
     pub(super) slow: u64,
     pub(super) longest: Span,
-    /// The number of unsuccessful sends, by partition, by the partition's leader at the time, and by error.
+    /// The number of unsuccessful sends, grouped by partition, leader and error. The leader is the broker that led the partition
+    /// when the send failed.
     pub(super) failed: BTreeMap<(TopicPartition, Option<ProcessId>), BTreeMap<ErrorCode, u64>>,
 }
 

@@ -111,7 +111,7 @@ impl ProducerAccount {
             self.lost.iter().map(|lost| format!("{} lost: {}", acknowledged(lost.records), lost.why)).collect();
         let refused = [by_code(&self.failed, "send", "failed"), by_code(&self.unknown, "send", "had an unknown outcome")];
         let mut refused: Vec<String> = refused.into_iter().flatten().collect();
-        // The destinations are counted across both failed sends and sends with an unknown outcome.
+        // The counts per partition and leader include both failed sends and sends with an unknown outcome.
         match refused.as_mut_slice() {
             [] => {}
             [only] => *only += &format!(": {}", self.places_of_failures()),

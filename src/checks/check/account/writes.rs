@@ -104,7 +104,8 @@ impl Writers {
         batch.records.iter().filter_map(&mut confirm).collect()
     }
 
-    /// Ends the waits for the partitions of a deleted topic. Sends to a recreated topic with the same name are tracked separately.
+    /// Stops measuring the time without acknowledgments for the partitions of a deleted topic. Sends to a recreated topic with the
+    /// same name are tracked separately.
     pub(super) fn delete(&mut self, topic: TopicId, at: Instant) {
         self.deleted.insert(topic);
         let lanes = self.writers.values_mut().flat_map(|writer| &mut writer.lanes);
@@ -113,7 +114,7 @@ impl Writers {
         }
     }
 
-    /// Ends the waits of a terminated process.
+    /// Stops measuring the time without acknowledgments for a terminated process.
     pub(super) fn end_life(&mut self, process: ProcessId, at: Instant) {
         if let Some(writer) = self.writers.get_mut(&process) {
             for lane in writer.lanes.values_mut().chain([&mut writer.all]) {
@@ -210,7 +211,7 @@ impl SendCounts {
         self.waits_since = (self.open > 0).then_some(at);
     }
 
-    /// Records an unsuccessful send. The wait does not end, because the next send continues it.
+    /// Records an unsuccessful send. The period without acknowledgments continues until a later send succeeds.
     fn give_up(&mut self, at: Instant) {
         self.open = self.open.saturating_sub(1);
         self.given_up_at = at;

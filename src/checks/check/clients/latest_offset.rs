@@ -23,8 +23,8 @@ use tribunal_model::ids::{LeaderEpoch, Offset, ProcessId, Step, TopicPartition};
 
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct LatestOffset {
-    /// The highest end offset that any consumer has received or reached, with the step at which that happened. The key's flag is
-    /// true for `read_committed` consumers, which are tracked separately.
+    /// The highest end offset that any consumer has received or reached, with the step at which that happened. The `bool` in the
+    /// map key is true for `read_committed` consumers, which are tracked separately.
     known_ends: SortedMap<(TopicPartition, bool), (Offset, Step)>,
     read_committed: BTreeSet<ProcessId>,
     /// The step of each client's latest ListOffsets request, and the broker that responded.
@@ -62,7 +62,7 @@ impl LatestOffset {
         self.note(ctx, partition, end);
     }
 
-    /// Records that a consumer has seen the partition extend to `end` (exclusive).
+    /// Records that a consumer has learned that the partition's end offset is at least `end`.
     fn note(&mut self, ctx: CheckContext<'_>, partition: TopicPartition, end: Offset) {
         let key = (partition, self.read_committed.contains(&ctx.event.process));
         let known = self.known_ends.entry(key).or_insert((end, ctx.event.step));

@@ -1,8 +1,8 @@
 //! `no-foreign-values`: consumers read only records that were sent to the partition.
 //!
-//! Every key and value that a consumer reads must have been sent to that partition by a producer. A record that was sent several
-//! times may appear at no more than that many offsets. Without idempotence, a record that the client or the network resent may be
-//! stored twice, regardless of the response to the first attempt.
+//! Every key and value that a consumer reads must have been sent to that partition by a producer. A record that was sent n times
+//! may appear at no more than n offsets. Without idempotence, a record that the client or the network resent may be stored twice,
+//! regardless of the response to the first attempt.
 //!
 //! The check fails at the `PollReturned` event that contains the unexpected record. If the record is a duplicate, `no-duplicates`
 //! also fails.

@@ -1,9 +1,10 @@
 //! `poll-order`: a consumer reads each partition in offset order.
 //!
-//! A consumer must not read an offset twice or read below its position. The order restarts when the position is set by the
-//! application, by `auto.offset.reset` or after a log truncation (KIP-320).
+//! A consumer must not read an offset twice or read below its position. The check starts again from the new position after a seek,
+//! an offset reset (`auto.offset.reset`) or a log truncation (KIP-320).
 //!
-//! The check fails at a `PollReturned` event that moves backward. The check is not exercised if no record was read.
+//! The check fails at a `PollReturned` event that returns a record below the consumer's position. The check is not exercised if no
+//! record was read.
 
 use tribunal_model::sorted::SortedMap;
 

@@ -178,7 +178,7 @@ impl Check for ProducerSequences {
             }
             // A broker expires the state of an idle producer and then accepts any sequence number from that producer.
             LogFact::LogDeleted { partition }
-            // A newly created log takes the place of the log that was on a replaced disk.
+            // When a disk is replaced, a newly created log takes the place of the old log.
             | LogFact::LogCreated { partition }
             | LogFact::ProducersForgotten { partition, .. } => {
                 self.copies.remove(&(process, *partition));

@@ -1,6 +1,4 @@
-//! Tracks the order and outcome of each producer's sends to each partition.
-//!
-//! A *lane* is the sequence of sends from one producer to one partition.
+//! Tracks the order and outcome of the sends, separately for each pair of a producer and a partition.
 
 use tribunal_model::sorted::{SortedMap, SortedSet};
 
@@ -21,11 +19,13 @@ pub(in crate::check) struct ClientSends {
     pub(in crate::check) repeaters: SortedSet<ProcessId>,
     /// The sends that were queued for a deleted topic and then went to the recreated topic.
     moved: SortedSet<(ProcessId, SendId)>,
-    /// The lanes in which the producer abandoned a record without knowing whether it was stored.
+    /// The producer and partition of each send that the producer abandoned without knowing whether the record was stored.
     gave_up: SortedSet<(ProcessId, TopicPartition)>,
-    /// The lanes in which an idempotent producer retried a batch that the leader had rejected as out of order.
+    /// The producer and partition of each batch that an idempotent producer retried after the leader had rejected it as out of
+    /// order.
     out_of_order: SortedSet<(ProcessId, TopicPartition)>,
-    /// The lanes in which the producer abandoned an out-of-order batch and resends all pending batches in a new epoch.
+    /// The producers that abandoned an out-of-order batch and resend all pending batches in a new epoch, each with the affected
+    /// partition.
     restarted: SortedSet<(ProcessId, TopicPartition)>,
     open: u64,
 }
@@ -47,7 +47,7 @@ pub(in crate::check) struct AcknowledgedSend {
     pub(in crate::check) digest: Digest,
 }
 
-/// Two sends in the same lane that were acknowledged out of order.
+/// Two sends from one producer to one partition that were acknowledged out of order.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::check) struct Disorder {
     /// The earlier send.
@@ -96,7 +96,7 @@ impl ClientSends {
     /// Records a new send, or a send that moved to a recreated topic. Returns the number of sends to the partition.
     pub(in crate::check) fn invoke(&mut self, producer: ProcessId, partition: TopicPartition, send: SendId, digest: Digest) -> u64 {
         let lane = self.lanes.entry((producer, partition)).or_default();
-        // Records that were queued for a deleted topic reach the recreated topic after later sends.
+        // A record that was queued for a deleted topic can reach the recreated topic after records that were sent later.
         let index = lane.sends.partition_point(|(known, _)| *known < send);
         // Stale metadata from a lagging broker can move a send back to the deleted topic, so the send may arrive here twice.
         let was_here = lane.sends.get(index).is_some_and(|(known, _)| *known == send);
@@ -133,8 +133,8 @@ impl ClientSends {
         }
     }
 
-    /// Adds an acknowledged send and returns the number of adjacent sends that it was compared with. Returns an error if an
-    /// adjacent send is out of order and its record is still in a replica's log.
+    /// Adds an acknowledged send and compares its offset with those of the previous and the next acknowledged send. Returns the
+    /// number of comparisons, or an error if one of those sends is out of order and its record is still in a replica's log.
     pub(in crate::check) fn acknowledge(
         &mut self,
         producer: ProcessId,
@@ -225,7 +225,8 @@ impl ClientSends {
         }
     }
 
-    /// Records that a producer retried a batch of `records` sends, starting with the send `first`.
+    /// Records that a producer retried a batch. `first` is the first send in the batch, and `records` is the number of records in
+    /// it.
     pub(in crate::check) fn repeat_batch(&mut self, producer: ProcessId, partition: TopicPartition, first: SendId, records: u32) {
         self.repeaters.insert(producer);
         self.mark_repeated(producer, partition, first, records);

@@ -56,8 +56,8 @@ impl AckOnMinIsr {
         let record = ledger.entry(leader, answer.last);
         let holds = |copy: &LogCopy| ledger.entry(copy, answer.last) == record;
         let is_named = |copy: &LogCopy| matches!(copy.process, ProcessId::Broker(broker) if answer.isr.contains(broker));
-        // The leader counts what the followers have fetched, not what they currently store. A follower may since have lost the
-        // record or deleted it through retention.
+        // The leader counts the records that the followers have fetched, not the records that they currently store. After fetching
+        // the record, a follower may have lost it or deleted it through retention.
         let held = |copy: &LogCopy| is_named(copy) && ledger.entry_before_loss(copy, answer.last) == record;
         let is_committed = record.is_some() && ledger.committed(answer.last) == record;
         let outlived = |copy: &LogCopy| is_named(copy) && is_committed && answer.last < copy.start && answer.last < copy.agreed();

@@ -65,7 +65,7 @@ impl AckedRecords {
         }
     }
 
-    /// Handles every change except acknowledgments, which each of the two checks filters in its own way.
+    /// Handles every state change except acknowledgments, which `acks-all-durable` and `any-ack-durable` filter differently.
     pub(in crate::check) fn follow(&mut self, ctx: CheckContext<'_>, ledger: &Ledger, change: ObservedChange<'_>) {
         let process = ctx.event.process;
         match change {
@@ -73,8 +73,8 @@ impl AckedRecords {
             ObservedChange::Leads { partition } => self.judge(ctx, ledger.of(partition), process, "became leader"),
             ObservedChange::Recovered { recovery, .. } => {
                 let ledger = ledger.of(recovery.partition);
-                // The only ISR member becomes the leader as soon as it restarts, so any record that it lacks is lost even before
-                // the election.
+                // If the ISR has only one member, that member becomes the leader as soon as it restarts. Any record that the member
+                // lacks is therefore lost even before the election.
                 if ledger.is_in_sync(process) && ledger.isr().len() == 1 {
                     self.judge(ctx, ledger, process, "is the only ISR member");
                 }
@@ -100,8 +100,8 @@ impl AckedRecords {
                 partition.pending.remove(kept);
                 partition.settled_end = partition.settled_end.max(record.offset.next());
             } else {
-                // A different record was committed at this offset. The acknowledged record stays pending so that the next leader is
-                // still checked for it.
+                // A different record was committed at this offset. The acknowledged record stays pending so that the check still
+                // looks for it in the next leader's log.
                 kept += 1;
             }
         }
@@ -131,13 +131,13 @@ impl AckedRecords {
                     .filter(|copy| live.is_live(copy.process) && !copy.is_offline && has(ledger, copy, record))
                     .count()
             };
-            // Replicas lag at the end of the log, so the last record has the fewest copies. Every pending record is also examined,
-            // because it may exist only on the leader.
+            // Followers lag behind the leader, so the last record is on the fewest replicas. Every uncommitted record is also
+            // examined, because it may exist only on the leader.
             let youngest = partition.all.iter().max_by_key(|record| record.offset);
             let weakest = partition.pending.iter().chain(youngest).map(|record| (holders(*record), *record));
             let Some((count, record)) = weakest.min_by_key(|(count, record)| (*count, record.offset)) else { continue };
-            // One more failure would lose the record. A topic with a single replica is not reported, because it can never have two
-            // copies.
+            // One more failure would lose the record. A topic with a replication factor of 1 is not reported, because its records
+            // can never be on two replicas.
             if count < replicas.min(2) {
                 let place = names.place(ledger.partition, record.offset);
                 let producer = names.process(record.producer);

@@ -28,8 +28,8 @@ use tribunal_model::ids::ProcessId;
 pub(in crate::check) struct WeakIsr(Finding);
 
 impl WeakIsr {
-    /// Compares each leader with its local ISR. If `is_compared` is true, all members of the committed ISR have just been found to
-    /// match every leader, so only additional members still need a comparison.
+    /// Compares each leader's log with the logs of the replicas in its local ISR. If `is_compared` is true, all members of the
+    /// committed ISR are already known to match every leader, so only the other replicas are compared.
     fn judge(&mut self, ctx: CheckContext<'_>, ledger: &PartitionLedger, is_compared: bool) {
         if self.0.is_violated() || !ledger.is_data() {
             return;

@@ -40,7 +40,7 @@ pub(in super::super) struct FetchedOffset {
     stored: SortedMap<GroupId, SortedMap<TopicPartition, Offset>>,
     group_of: SortedMap<ProcessId, GroupId>,
     requests: SortedMap<ProcessId, LatestOffsetFetch>,
-    /// The number of commits of each offset that have not received a successful response.
+    /// The number of commit requests that have not received a successful response, for each offset.
     open: SortedMap<(GroupId, TopicPartition, Offset), u32>,
     /// The number of partitions of `__consumer_offsets`.
     partitions: u32,

@@ -50,7 +50,7 @@ pub(super) struct ObservedGroup {
     planned: i32,
     /// The owner of each partition in the latest assignment.
     plan: SortedMap<TopicPartition, MemberId>,
-    /// The member that has reconciled each partition (KIP-848).
+    /// The member that owns each partition according to the reconciled assignments (KIP-848).
     reached: SortedMap<TopicPartition, MemberId>,
     /// Whether a static member has rejoined since the latest assignment while the group remained Stable.
     is_static_back: bool,
@@ -171,8 +171,8 @@ impl ObservedGroups {
         self.consumers.iter().filter(move |(_, consumer)| consumer.group == *group).map(|(process, consumer)| (*process, consumer))
     }
 
-    /// Records that a broker has become the coordinator for one of the `partitions` offsets partitions. Later events report the
-    /// groups that the broker loaded.
+    /// Records that a broker has become the coordinator for a partition of `__consumer_offsets`. `partitions` is that topic's
+    /// partition count. Later events report the groups that the broker loaded.
     pub(super) fn load(&mut self, process: ProcessId, partition: PartitionIndex, epoch: LeaderEpoch, partitions: u32) {
         self.offsets_partitions = partitions;
         if self.coordinators.get(&partition).is_none_or(|(newest, _)| *newest <= epoch) {

@@ -72,8 +72,8 @@ impl ProcessedAtLeastOnce {
     fn seek(&mut self, reader: ProcessId, processing: &Processing, place: Place) {
         let Place { partition, offset: position } = place;
         let progress = self.progress.entry((processing.group, partition)).or_default();
-        // Unpolled records before the new position are skipped on purpose. Polled records at or after the new position will be
-        // polled again.
+        // The application deliberately skips any records before the new position that it has not polled. Records at or after the
+        // new position will be polled again.
         let is_left =
             |offset: &Offset, holder: Option<ProcessId>| if *offset < position { holder.is_some() } else { holder != Some(reader) };
         progress.unprocessed.retain(|offset, holder| is_left(offset, *holder));
@@ -111,8 +111,8 @@ impl ProcessedAtLeastOnce {
         // records.
         let dropped = progress.unprocessed.range(..position).find(|(offset, holder)| holder.is_none() && is_readable(**offset));
         let given_up =
-            // Records that this consumer abandoned are checked when the group commits past them, because a restart may return to
-            // them until then.
+            // Records that this consumer abandoned are not checked until the group commits past them, because a restarted consumer
+            // may still process them.
             progress.given_up.range(..position).find(|(offset, holder)| Some(**holder) != reader && is_readable(**offset));
         if let Some(offset) = passed.or(dropped.map(|(offset, _)| *offset)).or(given_up.map(|(offset, _)| *offset)) {
             let (name, what) = (ctx.names.process(ctx.event.process), ctx.names.place(partition, offset));
@@ -315,8 +315,8 @@ impl Check for ProcessedAtMostOnce {
             Fact::Network(_) => self.may_be_late |= matches!(ctx.event.process, ProcessId::Client(_)),
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) => {
                 let before = self.committed.insert((group.clone(), *partition), *offset);
-                // As in Kafka, a commit that the consumer has timed out still takes effect when it arrives and rewinds the group's
-                // offset.
+                // As in Kafka, a commit request that has timed out on the consumer still takes effect when it reaches the
+                // coordinator. The late commit moves the group's offset backward.
                 if self.may_be_late && before.is_some_and(|before| *offset < before) {
                     self.forget(*partition, *offset);
                 }

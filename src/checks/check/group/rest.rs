@@ -25,7 +25,7 @@ pub(in super::super) struct Rest {
 }
 
 impl Rest {
-    /// Starts requiring unchanged assignments, after all groups were found to be stable.
+    /// Starts requiring that assignments do not change. Call this method once all groups are stable.
     pub(in super::super) fn begin(&mut self) {
         self.is_at_rest = true;
         self.excused.clear();
@@ -41,12 +41,13 @@ impl Rest {
         self.noticed.clear();
     }
 
-    /// Stops requiring unchanged assignments, after a disruption or an admin operation.
+    /// Allows assignments to change again after a disruption or an admin operation.
     pub(in super::super) fn end(&mut self) {
         self.is_at_rest = false;
     }
 
-    /// Returns the group if `fact` gives it an unjustified new assignment. Call this method before the event is applied.
+    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid reason. Call this method before the
+    /// event is applied.
     pub(in super::super) fn judge<'a>(&mut self, groups: &ObservedGroups, fact: &'a GroupFact) -> Option<&'a GroupId> {
         if !self.is_at_rest {
             return None;

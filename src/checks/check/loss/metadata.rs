@@ -24,16 +24,18 @@ pub(super) struct MetadataStory {
 /// The quorum rule that would have prevented the loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum MissingRule {
-    /// A controller with a replaced disk still counted as the same voter.
+    /// Voters must be identified by directory ID. Without this rule, a controller with a replaced disk still counts as the same
+    /// voter.
     VoterUuid,
-    /// The voter set changed before the leader had committed a record in its own epoch.
+    /// A leader must commit a record in its own epoch before it changes the voter set.
     ReconfigGuard,
     /// No known rule would have prevented the loss.
     None,
 }
 
 impl MetadataStory {
-    /// Reconstructs the history behind a check's result. Returns `None` unless the result concerns a committed metadata record.
+    /// Reconstructs the history of the lost record that a check's result reports. Returns `None` unless the result concerns a
+    /// committed metadata record.
     pub(super) fn of(events: &[Event], result: &CheckResult) -> Option<Self> {
         let place = result.place.filter(|place| place.partition == TopicPartition::METADATA)?;
         if !matches!(result.name, "committed-kept" | "leader-completeness") {
@@ -68,7 +70,7 @@ impl MetadataStory {
     }
 }
 
-/// Returns the digest of the record that the committing server most recently wrote at the offset before the commit.
+/// Returns the digest of the record at the given offset, as it was last written before the commit by the server that committed it.
 fn written(events: &[Event], place: Place, committed: &Event) -> Option<Digest> {
     let of_committer = |event: &&Event| event.process == committed.process && event.step < committed.step;
     // Search backward, because an offset is rewritten after a truncation.

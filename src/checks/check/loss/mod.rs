@@ -63,7 +63,7 @@ pub struct Fix {
 pub struct Suggestion {
     /// The settings, in the form that `--set` takes.
     pub settings: Vec<String>,
-    /// The settings and the reason in one text.
+    /// A single text that contains both the settings and the reason why they help.
     pub words: String,
     /// The reason why the settings help, as a clause without a final period.
     pub reason: String,
@@ -91,10 +91,11 @@ impl Verdict {
     /// The maximum number of lines in a verdict.
     pub const LINES_MAX: usize = 12;
 
-    /// Explains a violated check. The fix is derived from the events and is not confirmed; `tribunal::trial::remedy` confirms it.
+    /// Explains a violated check. The suggested fix is derived from the events and has not been tested. Use
+    /// `tribunal::trial::remedy` to confirm the fix.
     ///
-    /// `events` contains all events of the run, in order. `again` is the command that repeats the run, and is derived from the
-    /// trace if it is `None`.
+    /// `events` contains all events of the run, in order. `again` is the command that repeats the run. If `again` is `None`, the
+    /// command is derived from the trace.
     #[must_use]
     pub fn of(events: &[Event], result: &CheckResult, again: Option<&str>) -> Self {
         let writer = VerdictWriter::new(events);
@@ -126,7 +127,7 @@ impl Verdict {
         self.lost_record.as_ref()
     }
 
-    /// Returns the cause as a sentence. Only the loss of a record or of metadata has a cause.
+    /// Returns the cause as a sentence. A cause is available only if a record or metadata was lost.
     #[must_use]
     pub fn cause(&self) -> Option<&str> {
         self.cause.as_deref()
@@ -186,7 +187,7 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// The command that repeats a run.
+/// Returns the command that repeats a run.
 #[must_use]
 pub fn command(run: &RunFacts) -> String {
     let mut command = format!("tribunal run {} --seed {:#X}", run.scenario, run.seed).replace("0X", "0x");
@@ -251,7 +252,8 @@ impl<'a> VerdictWriter<'a> {
         if let Some(doomed) = story.doomed_at {
             lines.push(line("Lost", &format!("{}: {}", self.when(doomed), story.doom(&self.names))));
         }
-        // The last removals explain the loss best, and the number of lines is limited.
+        // The verdict has a limited number of lines, so show only the last replicas that lost the record. Those replicas explain
+        // the loss best.
         let shown_max = if story.holders.is_empty() { 3 } else { 2 };
         let removals = story.removals.iter().skip(story.removals.len().saturating_sub(shown_max));
         lines.extend(removals.clone().map(|removal| line("Removed", &self.removal_text(removal))));

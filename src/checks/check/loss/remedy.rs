@@ -1,4 +1,4 @@
-//! Derives the cause of a lost record, and the settings that would have prevented the loss, from the way in which it was lost.
+//! Determines why a record was lost and which settings would have prevented the loss.
 
 use super::Suggestion;
 use super::removal::{CopyRemoval, DiskHistory};
@@ -10,7 +10,7 @@ use tribunal_model::event::{Acks, TruncationReason};
 pub(super) fn cause(story: &LossStory<'_>) -> String {
     let (holders, destroyed) = (story.copies.holders.len(), destroyed_replicas(story));
     let disk_losses = removals(story).filter(|how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. })).count();
-    // An election cannot have lost a record that was on no disk.
+    // If every replica lost the record from its disk, the election cannot be the cause of the loss.
     let is_lost_on_every_disk = disk_losses >= holders.max(2);
     match () {
         () if used_high_watermark(story) => "A follower truncated its log to its own high watermark, as Kafka did before KIP-101.",
@@ -33,7 +33,8 @@ pub(super) fn cause(story: &LossStory<'_>) -> String {
     .to_owned()
 }
 
-/// Returns the settings that may prevent the loss. The most specific comes first, and all safe settings together come last.
+/// Returns the settings that may prevent the loss. The first suggestion is the most specific, and the last suggestion combines all
+/// safe settings.
 pub(super) fn suggestions(story: &LossStory<'_>, names: &Names) -> Vec<Suggestion> {
     let topic = names.topic(story.place.partition.topic);
     let acks_all = format!("producer.{}.acks=all", names.process(story.producer));
@@ -105,7 +106,8 @@ fn lost_unflushed_data(story: &LossStory<'_>) -> bool {
     removals(story).any(|how| matches!(how, CopyRemoval::Recovered { .. }))
 }
 
-/// Returns whether a replica lost the record from its disk while another replica, which KIP-966 would have elected, still had it.
+/// Returns whether a replica lost the record from its disk while another replica still had the record and would have been elected
+/// under KIP-966.
 fn needs_eligible_leaders(story: &LossStory<'_>) -> bool {
     let is_disk_loss = |how| matches!(how, CopyRemoval::DiskReplaced | CopyRemoval::Recovered { .. });
     story.was_elsewhere && !story.has_eligible_leaders && removals(story).any(is_disk_loss)

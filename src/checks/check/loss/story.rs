@@ -65,7 +65,8 @@ pub(super) struct LeaderNow {
 }
 
 impl<'a> LossStory<'a> {
-    /// Reconstructs the history behind a check's result. Returns `None` unless the result concerns an acknowledged record.
+    /// Reconstructs the history of the lost record that a check's result reports. Returns `None` unless the result concerns an
+    /// acknowledged record.
     pub(super) fn of(events: &'a [Event], result: &CheckResult) -> Option<Self> {
         if !matches!(result.name, "acks-all-durable" | "any-ack-durable") {
             return None;
@@ -246,7 +247,7 @@ impl Fold {
                 self.watch(event, CopyRemoval::Deleted, |ledger| ledger.delete_copy(event.process));
             }
             LogFact::LogRecovered { recovery } if self.is_mine(recovery.partition) => self.recover(event, recovery),
-            // If a log existed before, its directory was lost along with all of its records.
+            // If the replica already had a log for this partition, that log's directory was lost along with all of its records.
             LogFact::LogCreated { partition } if self.is_mine(*partition) => {
                 self.recover(event, &Arc::new(RecoveryFacts::of_nothing(*partition)));
             }

@@ -43,8 +43,8 @@ impl EpochsMonotone {
         let versions = self.versions.entry(partition).or_default();
         let index = match versions.binary_search_by_key(&now.partition_epoch, |known| known.partition_epoch) {
             Ok(index) => {
-                // A new controller re-emits changes that its predecessor may not have reported. The version comes from the metadata
-                // log, so the content must be the same.
+                // A new controller re-emits changes that its predecessor may not have reported. Both controllers read this version
+                // of the partition's metadata from the metadata log, so the content must be the same.
                 if versions.get(index).is_some_and(|known| known != now) {
                     let detail = format!(
                         "two different states of {} were committed with partition epoch {}",

@@ -14,7 +14,7 @@ use tribunal_model::ids::{Offset, ProcessId, Step};
 use tribunal_model::security::{Access, Acl, Acls, Identity, Operation, ResourceKind, Rights};
 use tribunal_model::sorted::SortedMap;
 
-/// The maximum number of tracked requests. A request takes effect long before this many newer requests arrive.
+/// The maximum number of tracked requests. A request is processed long before this number of newer requests can arrive.
 const REQUESTS_MAX: usize = 20_000;
 
 /// A client's identity and the broker's ACLs at the time that a request arrived.
@@ -32,7 +32,7 @@ struct RequestRights {
     changes: SortedMap<Offset, (Arc<Acl>, bool)>,
     brokers: SortedMap<ProcessId, (Offset, Arc<Acls>)>,
     clients: SortedMap<ConnectionNumber, (Arc<Identity>, Access)>,
-    /// The arrivals of each request, keyed by the step at which the request was sent. A request may arrive twice.
+    /// The deliveries of each request, keyed by the step at which the request was sent. The network may deliver a request twice.
     requests: SortedMap<Step, Vec<Arrival>>,
     /// Whether the run uses authentication or ACLs. Most runs use neither, and tracking must not slow them down.
     is_on: bool,

@@ -12,8 +12,8 @@ pub(in crate::check) struct Tally {
     pub(in crate::check) sent: u32,
     /// The number of offsets at which the committed log contains the record.
     pub(in crate::check) stored: u32,
-    /// The number of strictly increasing offsets at which the record was read. Reads by a second consumer or after a rewind are not
-    /// counted.
+    /// The number of offsets at which the record was read. A read counts only if its offset is higher than that of every earlier
+    /// read, so reads by a second consumer or after a rewind are not counted.
     pub(in crate::check) read: u32,
     /// The offset after the last counted read.
     pub(in crate::check) read_end: Offset,
@@ -30,7 +30,7 @@ impl Tally {
     }
 }
 
-/// The tallies of all records in a run.
+/// The send, commit and read counts of all records in a run.
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct Digests {
     slots: Vec<Option<(TopicPartition, Digest, Tally)>>,
@@ -38,7 +38,7 @@ pub(in crate::check) struct Digests {
 }
 
 impl Digests {
-    /// Returns the tally of a record, or `None` if the record was never sent.
+    /// Returns the counts for a record, or `None` if the record was never sent.
     pub(in crate::check) fn get_mut(&mut self, partition: TopicPartition, digest: Digest) -> Option<&mut Tally> {
         let index = self.find(partition, digest)?;
         match self.slots.get_mut(index) {
@@ -47,7 +47,7 @@ impl Digests {
         }
     }
 
-    /// Returns the tally of a record, creating the tally if necessary.
+    /// Returns the counts for a record, creating an entry if necessary.
     pub(in crate::check) fn entry(&mut self, partition: TopicPartition, digest: Digest) -> &mut Tally {
         if self.taken * 2 >= self.slots.len() {
             self.grow();

@@ -25,7 +25,7 @@ pub(in crate::check) struct Liveness {
     /// and Kafka's `BrokerLifecycleManager` recovers only through a restart.
     usurped: BrokerSet,
     voters: Vec<VoterKey>,
-    /// The voters whose disk was replaced, so that the node no longer votes under this key.
+    /// The voter keys that are no longer in use because the node's disk was replaced.
     replaced: Vec<VoterKey>,
     /// The end offset of the committed metadata.
     pub(in crate::check) metadata_end: Offset,
@@ -89,7 +89,7 @@ impl Liveness {
         if end > self.metadata_end {
             self.metadata_end = end;
             self.commits.push_back((at, end));
-            // Keep only the newest of the commits that every broker should have applied by now.
+            // Of the commits that every broker should have applied by now, only the newest needs to be kept.
             while self.commits.get(1).is_some_and(|(next, _)| next.plus(FOLLOWING) <= at) {
                 self.commits.pop_front();
             }

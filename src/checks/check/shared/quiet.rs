@@ -25,7 +25,7 @@ pub(in crate::check) type Unsettled = (ViolationKind, Option<Place>, String);
 #[derive(Clone, Debug, Default)]
 pub(in crate::check) struct QuietTime {
     heal_time: Duration,
-    /// The time of the next evaluation. The value is `None` between an evaluation and the next disruption.
+    /// The time at which convergence is evaluated next. The value is `None` between an evaluation and the next disruption.
     due: Option<Instant>,
     /// The number of times that the evaluation was postponed because of a recent change.
     put_off: u32,
@@ -38,7 +38,7 @@ pub(in crate::check) struct QuietTime {
     has_failed: bool,
 }
 
-/// The result of an evaluation that was not postponed.
+/// The result of evaluating whether the cluster has converged.
 pub(in crate::check) struct Examined {
     pub(in crate::check) unsettled: Option<Unsettled>,
     /// The known bug that would also keep Apache Kafka from converging, if any.
@@ -51,7 +51,7 @@ impl QuietTime {
         Self { heal_time, due: Some(Instant::ZERO.plus(heal_time)), ..Self::default() }
     }
 
-    /// Restarts the quiet period after a disruption.
+    /// Restarts the `heal-time` countdown after a disruption.
     pub(in crate::check) fn disturb(&mut self, at: Instant) {
         self.due = Some(at.plus(self.heal_time));
         self.put_off = 0;
@@ -77,7 +77,8 @@ impl QuietTime {
         self.rest.change_topics();
     }
 
-    /// Returns the group if `fact` gives it an unjustified new assignment. Call this method before the event is applied.
+    /// Returns the group ID if the event `fact` gives the group a new assignment for no valid reason. Call this method before the
+    /// event is applied.
     pub(in crate::check) fn unexpected<'a>(&mut self, groups: &ObservedGroups, fact: &'a GroupFact) -> Option<&'a GroupId> {
         let group = self.rest.judge(groups, fact);
         self.has_failed |= group.is_some();
@@ -89,7 +90,7 @@ impl QuietTime {
         self.cuts = if is_cut { self.cuts + 1 } else { self.cuts.saturating_sub(1) };
     }
 
-    /// Returns whether an evaluation is due.
+    /// Returns whether it is time to evaluate convergence.
     pub(in crate::check) fn is_due(&self, at: Instant) -> bool {
         self.due.is_some_and(|due| due <= at)
     }

@@ -1,4 +1,4 @@
-//! A read-only view of a run's state for custom checks ([`crate::check::own`]).
+//! A read-only view of a run's state for custom checks ([`crate::check::CustomCheck`]).
 //!
 //! The state is derived entirely from events, without inspecting any broker. Reading the state has no side effects.
 

@@ -60,7 +60,8 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     let is_offline = |broker| partition.copy(ProcessId::Broker(broker)).is_some_and(|copy| copy.is_offline);
     let live = replicas.iter().filter(|broker| state.live.recognised().contains(*broker) && !is_offline(*broker));
     let live: BrokerSet = live.collect();
-    // Without a live candidate, no clean election is possible, so the partition waits for a candidate to return.
+    // If no ISR member or eligible leader replica is live, no clean election is possible. The partition stays leaderless until one
+    // of those replicas returns.
     if partition.candidates().iter().all(|broker| !live.contains(broker)) {
         return None;
     }
@@ -73,7 +74,8 @@ fn partition_unsettled(state: &SharedState, partition: &PartitionLedger, now: In
     };
     let Some(leader) = facts.leader.filter(|leader| live.contains(*leader)) else { return leaderless() };
     let Some(leader) = partition.copy(ProcessId::Broker(leader)) else { return leaderless() };
-    // An election alone is not enough, because the broker rejects clients until it has become the leader in this epoch.
+    // The controller's election alone is not enough, because the elected broker rejects client requests until it has taken on the
+    // leader role in this epoch.
     if leader.leads != Some(facts.epoch) {
         return leaderless();
     }

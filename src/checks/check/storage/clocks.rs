@@ -44,7 +44,8 @@ impl Clocks {
         Timestamp(Timestamp::RUN_START.0.saturating_add(i64::try_from(micros.div_euclid(1_000)).unwrap_or(i64::MAX)))
     }
 
-    /// Returns the true duration, in microseconds and rounded up, in which a process's clock advances by `local_us`.
+    /// Returns how much simulated time passes while a process's clock advances by `local_us`. The result is in microseconds and is
+    /// rounded up.
     pub(super) fn true_span(&self, process: ProcessId, local_us: u64) -> u64 {
         let rate = MILLION + i128::from(self.0.get(&process).map_or(0, |clock| clock.drift_ppm));
         let span = (i128::from(local_us) * MILLION + rate - 1).checked_div(rate).unwrap_or(i128::MAX);

@@ -37,9 +37,9 @@ use tribunal_model::time::{Duration, Timestamp};
 /// The cleaning history of one log.
 #[derive(Clone, Debug, Default)]
 struct Cleaned {
-    /// The wall-clock time at which the current cleaning started.
+    /// The wall-clock time at which the current log cleaner pass started.
     began: Option<Timestamp>,
-    /// The end offset and start time of each cleaning that went further than all earlier cleanings.
+    /// The end offset and start time of each log cleaner pass that reached a higher offset than all earlier passes.
     passes: Vec<(Offset, Timestamp)>,
 }
 
@@ -52,7 +52,7 @@ pub(in super::super) struct CompactionContract {
     finding: Finding,
 }
 
-/// The clock reading and configuration against which a cleaning is evaluated.
+/// The wall-clock time and topic configuration that are used to check a log cleaner pass.
 #[derive(Clone, Copy)]
 struct CleaningBasis {
     process: ProcessId,
@@ -61,10 +61,12 @@ struct CleaningBasis {
 }
 
 impl CleaningBasis {
-    /// Uses the clock of the process that emitted the event. Returns `None` if the topic's configuration is unknown.
+    /// Reads the wall clock of the process that emitted the event and looks up the topic's configuration. Returns `None` if the
+    /// configuration is unknown.
     fn of(ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition) -> Option<Self> {
         let process = ctx.event.process;
-        // Until the broker has applied a configuration change, it may use either version, so the shortest retention applies.
+        // Until the broker has applied a configuration change, it may use either the old or the new configuration, so the check
+        // uses the shortest retention.
         let rules = shared.keeping.rules.of(partition.topic, shared.live.applied(process));
         let delete_retention = rules.map(|config| config.delete_retention).min()?;
         Some(Self { process, wall: shared.keeping.clocks.wall(process, ctx.event.at), delete_retention })
@@ -84,13 +86,13 @@ fn is_superseded(shared: Shared<'_>, process: ProcessId, place: Place) -> bool {
 }
 
 impl CompactionContract {
-    /// Discards the state at or after `end`, where the partition's committed log was truncated.
+    /// Discards the state for offsets at or after `end`, because the partition's committed log was truncated to that offset.
     fn uncommit(&mut self, of: TopicPartition, end: Offset) {
         self.horizons.retain(|(partition, base), _| *partition != of || *base < end);
         self.stale.iter_mut().filter(|((_, partition), _)| *partition == of).for_each(|(_, stale)| stale.cut(end));
     }
 
-    /// Updates the stale keys after a replica appended a batch.
+    /// Updates the set of keys with outdated values after a replica appended a batch.
     fn write(&mut self, process: ProcessId, shared: Shared<'_>, partition: TopicPartition, batch: &BatchFacts, written: &Written) {
         let (key, ledger) = ((process, partition), shared.ledger.of(partition));
         let is_looked_at = !written.filled.is_empty() || self.stale.contains_key(&key);
@@ -110,7 +112,7 @@ impl CompactionContract {
         }
     }
 
-    /// Records that a cleaning finished at offset `end`.
+    /// Records that a log cleaner pass finished at offset `end`.
     fn end(&mut self, process: ProcessId, partition: TopicPartition, end: Offset) {
         let Some(log) = self.logs.get_mut(&(process, partition)) else { return };
         // A tombstone's retention period starts with the first cleaning that reaches the tombstone (KIP-534). Later cleanings do
@@ -135,7 +137,7 @@ impl CompactionContract {
         }
     }
 
-    /// Checks a `LogRecovered` event. `gone` lists the records that an unreported cleaning had removed.
+    /// Checks a `LogRecovered` event. `gone` lists the records that the log cleaner had removed without emitting an event.
     fn recover(&mut self, ctx: CheckContext<'_>, shared: Shared<'_>, partition: TopicPartition, gone: &[Offset]) {
         let ledger = shared.ledger.of(partition);
         self.cut(ctx.event.process, partition, ledger.copy(ctx.event.process).map_or(Offset::ZERO, LogCopy::end));
@@ -223,7 +225,8 @@ impl CompactionContract {
                 .then_some((ViolationKind("removed-as-keyless"), "the cleaner treated the record as keyless, but it has a key")),
             (CleaningReason::Superseded, Some(_)) => (!is_superseded(shared, measure.process, place))
                 .then_some((ViolationKind("removed-latest-value"), "the log has no newer record with that key")),
-            // The transaction checks verify how aborted records are read.
+            // The log cleaner may always remove aborted records. The transaction checks verify that `read_committed` consumers
+            // never read them.
             (CleaningReason::Aborted, Some(_)) => None,
             (CleaningReason::Tombstone, Some(entry)) => self.tombstone_wrong(shared, measure, place, entry),
         };
@@ -274,8 +277,8 @@ impl CompactionContract {
         let horizon = base.and_then(|base| self.horizons.get(&(ledger.partition, base)));
         let passes = self.logs.get(&(measure.process, ledger.partition)).map_or(&[][..], |log| log.passes.as_slice());
         let first = passes.iter().find(|(end, _)| *end > offset);
-        // The first cleaning writes the delete horizon into the batch (KIP-534). If the batch has no horizon, the period starts at
-        // that cleaning.
+        // The first log cleaner pass writes the delete horizon into the batch (KIP-534). If the batch has no horizon,
+        // `delete.retention.ms` is measured from that first pass.
         let is_due = horizon.is_some_and(|horizon| *horizon <= wall)
             || first.is_some_and(|(_, began)| began.plus(measure.delete_retention) <= wall);
         (!is_due).then_some((

@@ -1,7 +1,7 @@
 //! Checks for time-based retention, size-based retention and log compaction.
 //!
-//! `rules` tracks topic configurations, `clocks` tracks the brokers' wall clocks, `shelf` tracks the segments of each log, and
-//! `chains` links committed records by key.
+//! The `rules` module tracks topic configurations, and the `clocks` module tracks the brokers' wall clocks. The `shelf` module
+//! tracks the segments of each log, and the `chains` module links committed records that have the same key.
 
 mod chains;
 mod clocks;
@@ -73,8 +73,8 @@ impl Keeping {
     pub(super) fn commit(&mut self, ledger: &PartitionLedger, commit: &CommitAdvance) {
         if self.compacted.contains(&ledger.partition.topic) {
             let chains = self.chains.entry(ledger.partition).or_default();
-            // The chains already reach the previous committed end, unless compaction was only just enabled for the topic. A
-            // marker's key encodes the outcome of the transaction, so it is not treated as a record key.
+            // The previously committed records are already linked, unless compaction was only just enabled for the topic. The key
+            // of a transaction marker encodes the outcome of the transaction, so it is not treated as a record key.
             let without_key =
                 |offset, entry| if ledger.transactions.is_marker(offset) { ComparedRecord { key: None, ..entry } } else { entry };
             let offsets = (chains.end().0..commit.to.0).map(Offset);

@@ -1,9 +1,9 @@
 //! Tracks how long segments have been eligible for deletion.
 //!
-//! `retention-contract` scans the logs four times per `patience` interval.
+//! The `retention-contract` check scans the logs four times in each interval of length `patience`.
 //!
-//! Invariant: a segment's waiting time starts at the scan that first finds the segment eligible. The time restarts when the broker
-//! is interrupted or when its clock or the configuration changes.
+//! Invariant: the time that a segment has waited for deletion is measured from the scan that first finds the segment eligible. The
+//! measurement restarts when the broker restarts or is paused, or when its clock or the configuration changes.
 
 use tribunal_model::sorted::SortedMap;
 
@@ -13,7 +13,7 @@ use tribunal_model::time::{Duration, Instant};
 /// The oldest segment of each log, if that segment is eligible for deletion.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Overdue {
-    /// The time, measured by a broker's own clock, within which the broker runs two retention checks.
+    /// The time within which a broker runs two retention checks, measured by the broker's own clock.
     pub(super) patience: Duration,
     next_look: Instant,
     due: SortedMap<(ProcessId, TopicPartition), (Offset, Instant)>,
@@ -30,7 +30,7 @@ impl Overdue {
         now >= self.next_look
     }
 
-    /// Records a scan and schedules the next scan.
+    /// Records that the logs were scanned, and schedules the next scan.
     pub(super) fn look(&mut self, now: Instant) {
         self.next_look = now.plus(Duration(self.patience.0 / 4));
     }
@@ -50,12 +50,12 @@ impl Overdue {
         self.due.remove(&(process, partition));
     }
 
-    /// Restarts the waiting times of a broker that was restarted or paused, or whose clock changed.
+    /// Resets the deletion deadlines for a broker that was restarted or paused, or whose clock changed.
     pub(super) fn begin_anew(&mut self, process: ProcessId) {
         self.due.retain(|(of, _), _| *of != process);
     }
 
-    /// Restarts the waiting times of a topic whose configuration changed.
+    /// Resets the deletion deadlines for a topic whose configuration changed.
     pub(super) fn change_rule(&mut self, topic: TopicId) {
         self.due.retain(|(_, partition), _| partition.topic != topic);
     }

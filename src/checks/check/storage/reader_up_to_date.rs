@@ -1,17 +1,18 @@
 //! `reader-up-to-date`: a consumer that has read to the end of a compacted topic has the latest value of every key.
 //!
-//! A late consumer reads fewer records than an early consumer but should end up with the same values. However, a tombstone is
-//! retained only for `delete.retention.ms`. A consumer that read the old value and resumes after the tombstone is gone never sees
-//! the deletion. Kafka allows this outcome, so the check is advisory.
+//! A consumer that starts after compaction reads fewer records than one that started earlier, but should end up with the same
+//! values. However, a tombstone is retained only for `delete.retention.ms`. A consumer that read the old value and resumes after
+//! the tombstone is gone never sees the deletion. Kafka allows this outcome, so the check is advisory.
 //!
 //! The check fails at the `PollReturned` event at which a consumer reaches the end of the committed log, if the consumer missed the
 //! latest record of some key.
 //!
-//! A consumer starts with no values whenever its position is set: at startup, after a seek or an offset reset, or when the
-//! partition changes owner. Records before that position are not required.
+//! The check discards the values that a consumer has read whenever the consumer's position is set: at startup, after a seek or an
+//! offset reset, or when the partition changes owner. The consumer does not have to read the records before that position.
 //!
-//! Invariant: a key is stale if the consumer did not read the key's latest record below its position, unless both the missed record
-//! and the last record that it read are tombstones. Records cost nothing to track until the consumer skips a record.
+//! Invariant: a key is stale if the consumer did not read the key's latest record below its position. The exception is a key for
+//! which both the missed record and the last record that the consumer read are tombstones. Tracking has no cost until the consumer
+//! skips a record.
 //!
 //! The check is not exercised if no consumer reached the end of a compacted topic.
 
@@ -95,13 +96,13 @@ impl Check for ReaderUpToDate {
                 self.readers.insert((consumer, *partition), KeyReader { from: *offset, next: *offset, ..KeyReader::default() });
             }
             Fact::Client(ClientFact::PollReturned { poll }) => {
-                // Only compacted topics have key chains.
+                // Records are linked by key only in compacted topics.
                 let known = shared.ledger.partition(poll.partition).zip(shared.keeping.chains(poll.partition));
                 if let Some((ledger, chains)) = known {
                     self.judge(ctx, ledger, chains, poll);
                 }
             }
-            // The partition's next owner starts with no values.
+            // The partition's next owner has not read any values yet.
             Fact::Client(
                 ClientFact::PartitionsAssigned { partitions, .. }
                 | ClientFact::PartitionsRevoked { partitions, .. }
@@ -150,7 +151,7 @@ impl KeyReader {
         // Transaction markers and aborted records do not set a key's value.
         let Some(entry) = ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing)) else { return };
         let Some(key) = entry.key else { return };
-        // If an earlier record with this key was also skipped, reuse the result from that record.
+        // If an earlier record with this key was also skipped, the last record that the consumer read for the key is already known.
         let known = self.wrong.get(&key).and_then(|wrong| wrong.present);
         let was_given = |offset: &Offset| *offset >= self.from && !self.gaps.contains(*offset);
         let present = chains.before(missing).filter(was_given).or(known);

@@ -185,7 +185,7 @@ impl Check for RetentionContract {
                 self.shelves.retain(|(of, _), _| *of != process);
                 self.overdue.begin_anew(process);
             }
-            // Earlier scans do not count if the broker was down or paused, or if its clock has changed.
+            // Restart the deletion deadlines if the broker was down or paused, or if its clock has changed.
             Fact::World(
                 WorldFact::ProcessStarted { .. }
                 | WorldFact::ProcessResumed {}
@@ -226,7 +226,7 @@ impl Check for RetentionContract {
     }
 }
 
-/// The true age of a deleted segment relative to `retention.ms`.
+/// The age of a deleted segment relative to `retention.ms`, measured in simulated time rather than by the broker's clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Timing {
     /// The segment was younger than `retention.ms`.
@@ -308,8 +308,8 @@ impl DeletedSegment<'_> {
         }
     }
 
-    /// Compares the segment's true age with the configured retention. Returns `None` for a compacted segment, whose records have no
-    /// common age.
+    /// Compares the segment's age in simulated time with the configured retention. Returns `None` for a compacted segment, because
+    /// its records may differ widely in age.
     fn timing(&self, ctx: CheckContext<'_>, kept: Duration, patience: Duration) -> Option<Timing> {
         let age = ctx.event.at.since(self.segment.filter(|segment| !segment.is_sparse)?.written);
         let timing = if age < kept { Timing::Early } else { Timing::InTime };

@@ -18,7 +18,7 @@ use tribunal_model::ids::{Offset, TopicId};
 /// The resource name for cluster-wide broker settings.
 const CLUSTER: &str = "cluster";
 
-/// A topic configuration and the metadata offset after which every broker uses it.
+/// A version of a topic's configuration, with the metadata offset after which brokers are certain to use that version.
 #[derive(Clone, Debug)]
 struct ConfigVersion {
     config: TopicConfig,
@@ -119,7 +119,7 @@ impl ConfigHistory {
     fn change(&mut self, defaults: &TopicConfig, known_after: Offset) {
         let mut config = defaults.clone();
         for (key, value) in &self.own {
-            // Keys that the simulator accepts but ignores leave the configuration unchanged.
+            // Some configuration keys are accepted but have no effect in the simulator, so they leave `config` unchanged.
             let _ = config.set(key, value);
         }
         if self.versions.last().is_none_or(|last| last.config != config) {

@@ -12,7 +12,8 @@ use tribunal_model::event::{BatchFacts, CleanedFacts, RecoveryFacts};
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Instant, Timestamp};
 
-/// A range of offsets with a single size and age. A range is either a record batch or the result of compacting adjacent segments.
+/// A range of offsets whose size and age are tracked as a unit. A range is either a record batch or the result of compacting
+/// adjacent segments.
 #[derive(Clone, Copy, Debug)]
 struct StoredRange {
     base: Offset,

@@ -58,7 +58,7 @@ impl Stale {
         // An aborted record does not set a key's value.
         let Some(entry) = ledger.committed(missing).filter(|_| !ledger.transactions.is_hidden(missing)) else { return };
         let Some(key) = entry.key else { return };
-        // If an earlier record with this key is also missing, reuse the result from that record.
+        // If an earlier record with this key is also missing, the offset of the outdated value is already known.
         let known = self.0.get(&key).filter(|wrong| wrong.cured_at.is_none()).map(|wrong| wrong.present);
         let is_there = |offset: &Offset| *offset >= copy.start && !copy.gaps.contains(*offset);
         let Some(present) = chains.before(missing).filter(is_there).or(known) else { return };

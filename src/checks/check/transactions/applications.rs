@@ -62,8 +62,8 @@ impl ApplicationTransactions {
                 self.of_record.entry((*partition, record.digest)).or_default().push(index);
                 None
             }
-            // A moved record still belongs to the same transaction. An identical record from the next transaction must not be
-            // mistaken for it.
+            // A record that was moved to a recreated topic still belongs to the same transaction. That record must not be confused
+            // with an identical record from the next transaction.
             ClientFact::SendMoved { from, to, digest, .. } => {
                 let known = self.of_record.get(&(*from, *digest))?.clone();
                 self.of_record.entry((*to, *digest)).or_default().extend(known);

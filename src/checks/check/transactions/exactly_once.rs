@@ -26,11 +26,11 @@ type Source = (GroupId, TopicPartition, Offset);
 
 #[derive(Clone, Debug, Default)]
 pub(in super::super) struct ExactlyOnce {
-    /// The input record of each output record that has not been stored yet.
+    /// Maps each output record that has not been stored yet to its input record.
     sent: SortedMap<(ProcessId, SendId), Source>,
-    /// The input record of each stored output record.
+    /// Maps each stored output record to its input record.
     stored: SortedMap<(TopicPartition, Offset), Source>,
-    /// The committed output records of each input record.
+    /// Maps each input record to its committed output records.
     results: SortedMap<Source, Vec<Place>>,
     /// The offset that each group has committed for each partition.
     committed: SortedMap<(GroupId, TopicPartition), Offset>,

@@ -51,8 +51,8 @@ pub(in super::super) struct CopyTransactions {
     epoch: LeaderEpoch,
     /// The most recently appended batch and its leader epoch.
     last: Option<(Batch, LeaderEpoch)>,
-    /// All writes by all leaders since the first transaction. The map includes writes by a replaced leader that has not stepped
-    /// down yet, because a later leader may have replicated them.
+    /// All batches and markers that any leader has written since the first transaction. The map includes writes by a replaced
+    /// leader that has not stepped down yet, because a later leader may have replicated them.
     written: SortedMap<(Offset, LeaderEpoch), LogWrite>,
     /// The transactions in the newest leader's log. This field and the following fields are derived from `written`.
     all: Vec<LoggedTransaction>,
@@ -66,8 +66,8 @@ pub(in super::super) struct CopyTransactions {
 impl CopyTransactions {
     /// Rebuilds the state for a new leader and returns the completed transactions in its log.
     ///
-    /// `has` returns whether the new leader's log contains the batch with a given base offset and epoch. Markers that a replaced
-    /// leader wrote may take effect only at this point.
+    /// The predicate `has` returns whether the new leader's log contains the batch with a given base offset and epoch. Markers that
+    /// a replaced leader wrote may take effect only at this point.
     pub(in super::super) fn lead(
         &mut self,
         epoch: LeaderEpoch,

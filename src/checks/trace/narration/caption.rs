@@ -1,7 +1,8 @@
 //! The captions and badges of the animation, which follows one or two records from a producer through the brokers to the consumers.
 //!
-//! The animation builds, merges and compares [`Caption`] values, and their `Display` implementations are the only place where they
-//! become English. Only one caption is visible at a time, so each caption names its records. About 75 characters fit on the line.
+//! The animation builds, merges and compares [`Caption`] values, which are converted to English only by their `Display`
+//! implementations. Only one caption is visible at a time, so each caption names its records. A caption has room for about 75
+//! characters.
 
 use std::fmt::{self, Display, Formatter};
 
@@ -23,7 +24,7 @@ pub enum Actor {
 }
 
 impl Actor {
-    /// Returns the title of the process's box.
+    /// Returns the title of the box that represents the process in the animation.
     #[must_use]
     pub fn title(&self) -> &str {
         match self {
@@ -52,11 +53,12 @@ impl Display for Actor {
     }
 }
 
-/// Records that are identified by their keys: `Bob’s order`, `Alice’s and Bob’s orders`, or `order E` if a key is not a person's name.
+/// Records that a caption identifies by their keys, as in `Bob’s order` or `Alice’s and Bob’s orders`. If a key is not a person's
+/// name, the form is `order E`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Records {
     pub keys: Vec<String>,
-    /// Whether the records are called orders.
+    /// Whether captions refer to the records as "orders".
     pub are_orders: bool,
 }
 
@@ -104,7 +106,7 @@ pub enum Caption {
     AwaitingReplication {
         record: Records,
     },
-    /// An action that several processes or several records can share: `b1 and b2 replicate Bob’s order.`
+    /// An action that one caption can describe for several processes or records, as in `b1 and b2 replicate Bob’s order.`
     Shared {
         actors: Vec<Actor>,
         action: Action,
@@ -142,7 +144,7 @@ pub enum Caption {
         controller: Actor,
         outage: Outage,
     },
-    /// `retained` is the followed record, if the process still has it.
+    /// A process restarts. `retained` is the record that the animation follows, if the process still has that record.
     Restarted {
         process: Actor,
         retained: Option<Records>,
@@ -205,7 +207,7 @@ pub enum Action {
     Replicate,
     /// A follower fetches a record that it has just truncated.
     ReplicateAgain,
-    /// `wait` is the time since the send, if that time is long enough to mention.
+    /// The leader acknowledges the record. `wait` is the time since the record was sent, if that time is long enough to mention.
     Acknowledge {
         wait: Option<Duration>,
         durability: Option<Durability>,
@@ -214,16 +216,16 @@ pub enum Action {
     Deduplicate,
     Delete(Deletion),
     Read,
-    /// The same poll returns this many records that the animation does not show.
+    /// The consumer reads the records, and the same poll also returns the given number of records that the animation does not show.
     ReadWithOthers(usize),
     ReadAgain,
     /// Another member of the consumer group has already read the records.
     ReadAfterOtherMember,
     ReadInOpenTransaction,
-    /// The consumer resumes at this committed offset, which is after records that were never processed.
+    /// The consumer resumes at the given committed offset and thereby skips records that were never processed.
     SkipTo(Offset),
     Process,
-    /// The records are processed this long after they were sent.
+    /// The consumer processes the records after the given delay, which is measured from when they were sent.
     ProcessLate(Duration),
     ProcessAgain,
 }
@@ -248,9 +250,9 @@ pub enum Deletion {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Truncation {
     ToHighWatermark,
-    /// The follower matches the new leader, and another running broker still has the records.
+    /// The follower truncates its log to match the new leader, but another running broker still has the records.
     RedundantCopy,
-    /// The follower matches the new leader, and no running broker has the records afterward.
+    /// The follower truncates its log to match the new leader, after which no running broker has the records.
     LastCopy,
 }
 
@@ -464,7 +466,7 @@ fn ending(record: &Records, fate: &Fate) -> String {
     format!("{} {predicate}.", capitalized(record))
 }
 
-/// A short label on a box, a log slot or a record.
+/// A short label that the animation draws on a process, a position in a log or a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Badge {
     Producer,
@@ -523,10 +525,10 @@ impl Display for Badge {
     }
 }
 
-/// Returns a subject with a regular verb that agrees with it: `b1 replicates`, `b1 and b2 replicate`.
+/// Returns a subject followed by the matching form of a regular verb, as in `b1 replicates` or `b1 and b2 replicate`.
 fn clause(actors: &[Actor], verb: &str) -> String {
     match actors {
-        // The third person singular of a regular verb is spelled like a plural.
+        // The third-person singular form of a regular verb follows the same spelling rules as the plural of a noun.
         [actor] => format!("{} {}", actor.subject(), plural(verb)),
         _ => format!("{} {verb}", names(actors)),
     }

@@ -10,7 +10,7 @@ use tribunal_model::ids::{Offset, ProcessId, Step, TopicPartition};
 
 /// The number of preceding events to search for the records that a message carries.
 const SEARCHED: u32 = 512;
-/// The maximum displayed length of a key, in characters.
+/// The maximum displayed length of a record key, in characters.
 const KEY: usize = 10;
 
 /// The data that a label can use in addition to the event.
@@ -23,7 +23,7 @@ pub struct LabelContext<'a> {
 }
 
 impl<'a> LabelContext<'a> {
-    /// Prepends an alternative that includes the partition name, if labels must name their partition.
+    /// Prepends a version of the label that includes the partition name, if `names_partition` is set.
     fn about(self, partition: Option<TopicPartition>, mut words: Vec<String>) -> Vec<String> {
         if self.names_partition
             && let (Some(partition), Some(first)) = (partition, words.first())
@@ -133,7 +133,7 @@ fn last_of(sending: &Event, message: &MessageFacts, base: Offset, ctx: LabelCont
     })
 }
 
-/// Returns the labels for an event, which are drawn in the lane of the event's process.
+/// Returns the labels for an event, which the Messages view draws on the timeline of the event's process.
 #[must_use]
 pub fn event(event: &Event, ctx: LabelContext<'_>) -> Vec<String> {
     let words = match &event.fact {
@@ -320,7 +320,7 @@ pub fn several(count: usize, last: &[String]) -> Vec<String> {
     verbs.iter().map(|verb| format!("{count} × {verb}")).chain(shortest).collect()
 }
 
-/// Returns the role shown in the heading of a process's lane.
+/// Returns the role that the Messages view shows in a process's heading.
 #[must_use]
 pub fn role(process: ProcessId, is_producer: bool) -> &'static str {
     match process {
@@ -332,8 +332,8 @@ pub fn role(process: ProcessId, is_producer: bool) -> &'static str {
     }
 }
 
-/// Returns the base sentence of an event without the producer's `acks` setting, so that two runs which differ only in that setting
-/// have the same text for the same outcome.
+/// Returns the text of an event without the producer's `acks` setting. Two runs that differ only in that setting then have the same
+/// text for the same outcome.
 #[must_use]
 pub fn without_acks(event: &Event, names: &Names, events: &[Event]) -> String {
     match &event.fact {

@@ -207,7 +207,8 @@ impl Life<'_> {
             }
             Fact::Group(GroupFact::OffsetCommitted { group, partition, offset, .. }) if *partition == self.record.partition => {
                 let is_after = *offset > self.record.offset;
-                // A group can be rewound and then pass the record again, which adds another entry to the history.
+                // A group's offset can be rewound and then committed past the record again, which adds another entry to the
+                // record's history.
                 if self.committed_by.insert(group.clone(), is_after) != Some(is_after) && is_after {
                     self.add(
                         event,
@@ -234,7 +235,7 @@ impl Life<'_> {
                 format!("sends the record to {name} with {} (key {key}, value {value})", acks.text())
             }
             ClientFact::SendRetried { partition: of_batch, first, records, code } if *of_batch == partition => {
-                // A retry resends a whole batch, which is identified by its first send.
+                // A retry resends a whole batch, and the retry event identifies the batch by the send ID of its first record.
                 let Some(Sent { send, .. }) = of.filter(|of| *of == self.lives.sent(event, of.send)) else { return };
                 if !(first.0..first.0.saturating_add(*records)).contains(&send.0) {
                     return;

@@ -15,9 +15,9 @@ use super::{counted, listed};
 use crate::trace::fold::{self, Part};
 use crate::trace::view::{PartitionView, View};
 
-/// The number of lines that a timeline without a lost record aims for.
+/// The target number of lines for the timeline of a run in which no record was lost.
 const LINES: usize = 14;
-/// The maximum number of faults, elections and truncations that are always shown. A chaos scenario has hundreds.
+/// The maximum number of faults, elections and truncations that are always shown. A chaos scenario has hundreds of these events.
 const KEY_EVENTS_MAX: usize = 10;
 /// The maximum number of faults in the timeline of a lost record.
 const FAULTS_MAX: usize = 6;
@@ -41,7 +41,8 @@ pub struct FollowedRecord {
     pub partition: TopicPartition,
     pub offset: Offset,
     pub digest: Digest,
-    /// The steps at which the record was sent, acknowledged, missing from a new leader and removed from a replica, in order.
+    /// The steps at which the record was sent, was acknowledged, was found missing on a new leader and was removed from a replica,
+    /// in order.
     pub steps: Vec<Step>,
 }
 
@@ -66,13 +67,14 @@ pub fn of_run(events: &[Event], names: &Names, violations: &[Step]) -> Vec<Timel
     pinned.extend(first_write_errors(events));
     let mut parts = fold::fold(events, names, &pinned, LINES);
     if parts.len() > 2 * LINES {
-        // Too many kinds of events remain, so only the pinned events are shown.
+        // The timeline would still be too long, so show only the events that must always appear.
         parts = pinned.iter().copied().collect::<SortedSet<_>>().into_iter().map(Part::Shown).collect();
     }
     Narrator::new(events, names, None).lines(&parts)
 }
 
-/// Returns the first step at which each error rejected a write or failed a send. Such errors explain most outages without data loss.
+/// For each error code, returns the first step at which a write was rejected or a send failed with that error. These errors explain
+/// most outages that cause no data loss.
 fn first_write_errors(events: &[Event]) -> impl Iterator<Item = Step> {
     let mut seen = SortedSet::new();
     let is_first = move |event: &&Event| match &event.fact {
@@ -91,7 +93,7 @@ pub fn of_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Ve
     let faults = earlier().filter(|event| matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. })));
     let faults: Vec<Step> = faults.map(|event| shown_as(events, event).step).collect();
     let mut steps: SortedSet<Step> = faults.iter().rev().take(FAULTS_MAX).chain(&record.steps).copied().collect();
-    // A process that is shown crashing must be shown restarting before it acts again.
+    // If the timeline shows a process crashing, it must also show the restart before any later action of that process.
     let mut stopped = SortedSet::new();
     for event in earlier() {
         match &event.fact {
@@ -114,13 +116,14 @@ pub fn of_record(events: &[Event], names: &Names, record: &FollowedRecord) -> Ve
     lines
 }
 
-/// Returns the events that the start or the end of a fault causes directly, at the same instant.
+/// Returns the events that are caused directly by the start or end of a fault and occur at the same instant.
 fn effects<'e>(events: &'e [Event], fault: &'e Event) -> impl Iterator<Item = &'e Event> {
     let later = events.get(events.partition_point(|event| event.step <= fault.step)..).unwrap_or_default();
     later.iter().take_while(move |event| event.at == fault.at).filter(move |event| event.trail.cause == fault.step)
 }
 
-/// Returns the event that represents a fault best: "b3 crashes" is clearer than the fault that crashed b3.
+/// Returns the event that best represents a fault. For example, "b3 crashes" is clearer than the event that reports the start of
+/// the crash fault.
 fn shown_as<'e>(events: &'e [Event], event: &'e Event) -> &'e Event {
     if !matches!(event.fact, Fact::Fault(FaultFact::FaultStruck { .. } | FaultFact::FaultHealed { .. })) {
         return event;
@@ -154,7 +157,7 @@ impl<'a> Narrator<'a> {
         Self { events, names, record, view: View::new(), applied: 0, previous: None }
     }
 
-    /// Describes `parts`, which must be in the order of the run.
+    /// Describes `parts`, which must be in chronological order.
     fn lines(mut self, parts: &[Part]) -> Vec<TimelineLine> {
         let events = self.events;
         let is_shown = |step| parts.contains(&Part::Shown(step));
@@ -229,8 +232,8 @@ impl<'a> Narrator<'a> {
         })
     }
 
-    /// Returns whether the process in `leader` leads a partition of a user topic that all of `followers` replicate. If the timeline
-    /// follows a record, only the partition of that record counts.
+    /// Returns whether the process in `leader` is the leader of a non-internal partition that has a replica on every process in
+    /// `followers`. If the timeline follows a record, only the partition of that record counts.
     fn leads(&self, leader: &SortedSet<ProcessId>, followers: &SortedSet<ProcessId>) -> bool {
         let is_relevant = |partition: &&PartitionView| match self.record {
             Some(record) => record.partition == partition.partition,
@@ -284,7 +287,7 @@ impl<'a> Narrator<'a> {
         }
     }
 
-    /// Describes elections, truncations and restarts without the epochs and watermarks of their base sentences.
+    /// Describes elections, truncations and restarts without the epochs and high watermarks that the full event text includes.
     fn about_replica(&self, event: &Event) -> Option<String> {
         Some(match &event.fact {
             Fact::Replica(ReplicaFact::BecameLeader { partition, .. }) => {

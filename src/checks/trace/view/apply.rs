@@ -83,7 +83,7 @@ impl View {
                 let disk = &mut self.process_mut(process).disk;
                 (disk.faults, disk.last) = (disk.faults.saturating_add(1), Some(*fault));
             }
-            // Records that a disk lost disappear from the view when the replica recovers its log (`LogRecovered`).
+            // Records that were lost from a disk stay in the view until the replica recovers its log (`LogRecovered`).
             _ => {}
         }
     }

@@ -14,7 +14,7 @@ impl View {
             GroupFact::CoordinatorLoading { partition, .. } => self.change_groups_in(*partition, |group| {
                 (group.coordinator, group.is_loading) = (Some(broker), true);
             }),
-            // Each loaded group follows in a separate event, and any other group no longer exists.
+            // The coordinator reports each loaded group in a separate event. Any group that it does not report no longer exists.
             GroupFact::CoordinatorLoaded { partition, .. } => self.change_groups_in(*partition, |group| {
                 (group.coordinator, group.is_loading, group.state) = (Some(broker), false, None);
                 group.members.clear();
@@ -145,8 +145,8 @@ impl View {
     fn change_groups_in(&mut self, partition: TopicPartition, change: impl Fn(&mut GroupView)) {
         let count = self.partitions.iter().filter(|known| known.partition.topic == partition.topic).count();
         let count = u32::try_from(count).unwrap_or(u32::MAX);
-        // A group's coordinator is the leader of the partition that the hash of the group ID selects
-        // (`GroupMetadataManager.partitionFor`).
+        // The hash of the group ID selects a partition of `__consumer_offsets`, and the leader of that partition is the group's
+        // coordinator (`GroupMetadataManager.partitionFor`).
         let is_in = |group: &GroupView| offsets_partition(&group.group, count) == partition.partition;
         if self.groups.iter().any(|group| is_in(group)) {
             let groups = Arc::make_mut(&mut self.groups);

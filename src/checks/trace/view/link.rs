@@ -129,7 +129,7 @@ impl Links {
                     DropReason::DeadPeer | DropReason::Closed | DropReason::SenderDied | DropReason::Disconnected => {}
                 }
             }
-            // A held message is still in flight and will arrive late.
+            // A message that is waiting for retransmission is still in flight and will arrive late.
             NetworkFact::MessageHeld { sent, why, .. } => {
                 let Some(flight) = self.flight_mut(*sent) else { return };
                 let was_waiting = std::mem::replace(&mut flight.is_waiting, true);

@@ -3,10 +3,11 @@
 //! groups.
 //!
 //! Invariant: the view depends only on the events, and it stores each replica's local knowledge separately. The cost of applying an
-//! event does not depend on the length of the logs. A clone shares every page that neither copy has modified.
+//! event does not depend on the length of the logs. Records are stored in copy-on-write pages, so a cloned view shares all
+//! unmodified pages with the original.
 //!
-//! The view does not contain the records of the metadata log (`__cluster_metadata-0`). It tracks only the start and end offsets of
-//! each server's metadata log, and how much of that log is committed and applied.
+//! The view does not contain the records of the metadata log (`__cluster_metadata-0`). The view tracks only the start and end
+//! offsets of each server's metadata log, and how much of that log is committed and applied.
 
 mod apply;
 mod belief;

@@ -103,7 +103,7 @@ pub struct Cell<'a> {
 }
 
 impl Cell<'_> {
-    /// Returns whether two cells hold the same record.
+    /// Returns whether two `Cell` values represent the same record.
     #[must_use]
     pub fn same_record(&self, other: &Self) -> bool {
         self.offset == other.offset && self.epoch == other.epoch && self.digest == other.digest
@@ -118,7 +118,7 @@ pub struct Acked {
     pub acks: Acks,
     /// A digest of the key and the value.
     pub digest: Digest,
-    /// The record's key. The value is also `None` if no replica had the record when it was acknowledged.
+    /// The record's key. The value is `None` if the record has no key, or if no replica had the record when it was acknowledged.
     pub key: Option<Bytes>,
     /// The step at which the record was acknowledged.
     pub step: Step,
@@ -180,8 +180,8 @@ impl PartitionView {
         self.committed.as_ref()?.leader
     }
 
-    /// Returns the replica whose log the followers replicate, which is the leader in the committed metadata, provided that it is
-    /// up.
+    /// Returns the leader according to the committed metadata, or `None` if that leader is not up. The followers replicate this
+    /// replica's log.
     #[must_use]
     pub fn authority(&self) -> Option<&ReplicaView> {
         self.leader().filter(|leader| leader.is_up)
@@ -201,8 +201,8 @@ impl PartitionView {
         self.replicas.iter().any(is_compacted)
     }
 
-    /// Returns whether an acknowledged record is still readable or was legitimately removed. The leader's log decides, or any
-    /// replica's log if there is no live leader.
+    /// Returns whether an acknowledged record is still readable or was legitimately removed. The result is based on the leader's
+    /// log, or on the logs of all replicas if there is no live leader.
     #[must_use]
     pub fn is_kept(&self, offset: Offset, digest: Digest) -> bool {
         match self.authority() {

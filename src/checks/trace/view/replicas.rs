@@ -81,7 +81,8 @@ impl View {
         }
     }
 
-    /// Applies `change` to a broker's replica. For the metadata log, only the start and end offsets are updated, using `ends`.
+    /// Applies `change` to a broker's replica. For the metadata log, the view tracks only the start and end offsets, which the
+    /// `ends` closure updates.
     fn change_log(
         &mut self,
         process: ProcessId,

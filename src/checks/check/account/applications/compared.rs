@@ -32,16 +32,17 @@ pub struct Compared {
 #[derive(Clone, Debug, Default)]
 pub struct TopicRecords(BTreeMap<Vec<u8>, Named>);
 
-/// The records that share one key, or one value if they have no key.
+/// The records that have the same key, or the keyless records that have the same value.
 #[derive(Clone, Copy, Debug)]
 struct Named {
     count: u64,
-    /// The position of the first such record in the overall send order.
+    /// The position of the first of these records in the order of all sends.
     number: u64,
     has_key: bool,
 }
 
-/// A key, or the value of a record without a key, that occurs a different number of times in an input topic and an output topic.
+/// A key that occurs a different number of times in an input topic than in its output topic. For records without a key, the value
+/// is used instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mismatch {
     /// The key, or the value if `is_key` is false.
@@ -125,8 +126,8 @@ impl TopicRecords {
         compared
     }
 
-    /// Returns the first mismatch between these input records and `output`. Missing records take precedence over duplicates, and
-    /// duplicates over unexpected records. If `may_repeat` is true, duplicates are not a mismatch.
+    /// Returns the first mismatch between these input records and `output`. Missing records are reported first, then duplicates,
+    /// then unexpected records. If `may_repeat` is true, duplicates are not a mismatch.
     #[must_use]
     pub fn first_mismatch(&self, output: &Self, may_repeat: bool) -> Option<Mismatch> {
         let count = |records: &Self, name: &[u8]| records.0.get(name).map_or(0, |named| named.count);

@@ -1,4 +1,4 @@
-//! The outcome for the records of external applications at the end of a test.
+//! Reports what happened to the records of external applications by the end of a test.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +51,7 @@ pub struct Findings {
     pub too_early: BTreeSet<FaultIndex>,
 }
 
-/// A problem that fails an application test unless the user allows it, represented as a keyword and a description.
+/// A problem that fails an application test unless the user allows it. The pair holds the problem's keyword and its description.
 pub type Complaint = (&'static str, &'static str);
 
 impl Findings {
@@ -92,7 +92,8 @@ impl Findings {
 }
 
 impl Applications {
-    /// Returns the results so far. `names` must be the names for the whole session, which began before its clients connected.
+    /// Returns the results so far. `names` must include the names from the whole session, including the time before any client
+    /// connected.
     #[must_use]
     pub fn findings(&self, names: &Names) -> Findings {
         let losses = self.checks.losses();
@@ -154,7 +155,7 @@ impl Applications {
                 let Some(record) = state.committed(partition, offset) else { continue };
                 let Some(sent) = sends.get(partition.topic, record.digest) else { continue };
                 findings.stored += 1;
-                // A record that was rewritten after an aborted transaction is visible to consumers only once.
+                // If an application writes a record again after its transaction was aborted, consumers see the record only once.
                 let copies = copies.entry((partition.topic, record.digest)).or_default();
                 let is_readable = visible(&self.checks, partition, offset..offset.next()).next().is_some();
                 *copies += usize::from(is_readable);

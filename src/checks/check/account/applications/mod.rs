@@ -37,7 +37,7 @@ pub struct Applications {
     now: Instant,
     has_ended: bool,
     struck: BTreeSet<FaultIndex>,
-    /// The faults that ended before any client connected and therefore tested nothing.
+    /// The faults that ended before any client connected and therefore did not affect the application.
     too_early: BTreeSet<FaultIndex>,
     errors: BTreeMap<(&'static str, &'static str), u64>,
 }
@@ -49,7 +49,7 @@ impl Default for Applications {
 }
 
 impl Applications {
-    /// Creates a tracker for a run whose outcome also depends on the checks for the given guarantees.
+    /// Creates a tracker that also runs the checks for the given guarantees. Those checks affect the outcome of the run.
     #[must_use]
     pub fn judged_by(promises: Promises) -> Self {
         Self::of(Checks::new(promises))
@@ -77,7 +77,7 @@ impl Applications {
         self.clients.insert(client, name.to_owned());
     }
 
-    /// Records that the command under test has exited. Faults that fire afterward test nothing.
+    /// Records that the command under test has exited. Faults that fire afterward cannot affect the application.
     pub fn end(&mut self) {
         self.has_ended = true;
     }

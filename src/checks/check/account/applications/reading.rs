@@ -17,7 +17,8 @@ pub(super) struct Reading {
     assigned: BTreeMap<GroupId, BTreeSet<TopicPartition>>,
     /// The times at which each partition's high watermark reached each offset.
     ends: BTreeMap<TopicPartition, Vec<(Offset, Instant)>>,
-    /// The time of each group's first assignment. The wait of a record that was written earlier starts at this time.
+    /// The time of each group's first assignment. For records that were written before the assignment, the waiting time is measured
+    /// from this time.
     began: BTreeMap<GroupId, Instant>,
     longest: BTreeMap<GroupId, Duration>,
     /// The groups that each `client.id` has joined.
@@ -68,7 +69,7 @@ impl Reading {
         self.committed.get(&(group.clone(), partition)).copied()
     }
 
-    /// Records a group's offset commit. `oldest` is the offset of the first record that this commit newly covers.
+    /// Records a group's offset commit. `oldest` is the offset of the first record that the group had not committed before.
     pub(super) fn committed(
         &mut self,
         group: &GroupId,
@@ -93,7 +94,7 @@ impl Reading {
         Some(at.since(stored.max(*began)))
     }
 
-    /// Returns the longest time between a record and its commit, for each group that has committed a record.
+    /// Returns the longest time that any record waited for its offset to be committed, for each group that has committed an offset.
     pub(super) fn longest(&self) -> impl Iterator<Item = (&GroupId, Duration)> {
         self.longest.iter().map(|(group, longest)| (group, *longest))
     }

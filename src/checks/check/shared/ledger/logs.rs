@@ -58,7 +58,7 @@ impl PartitionLedger {
         self.change_copy(process, |copy, trunk| copy.cut(trunk, to));
     }
 
-    /// Applies a replica's log recovery. Returns the offsets that an unreported cleaning had removed.
+    /// Applies a replica's log recovery. Returns the offsets that the log cleaner had removed without emitting an event.
     pub(in crate::check) fn recover(&mut self, process: ProcessId, recovery: &RecoveryFacts) -> Vec<Offset> {
         let gone = self.change_copy(process, |copy, trunk| copy.recover(trunk, recovery));
         for offset in &gone {

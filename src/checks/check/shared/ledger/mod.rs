@@ -1,9 +1,9 @@
-//! The per-partition state that all checks share: the committed log, each replica's difference from that log, the leader and the
-//! committed metadata.
+//! The per-partition state that all checks share: the committed log, the differences between that log and each replica's log, the
+//! leader and the committed metadata.
 //!
-//! The committed log ends at the *true high watermark*. This is the highest offset that any leader has ever advanced its high
-//! watermark to, acknowledged with acks=all or returned to a consumer. No broker knows the true high watermark, which can be
-//! derived only from the trace.
+//! The committed log ends at the *true high watermark*. The true high watermark covers every record that any leader has ever
+//! included in its high watermark, acknowledged with acks=all or returned to a consumer. No broker knows the true high watermark,
+//! which can be derived only from the trace.
 //!
 //! Invariant: the cost of an event is proportional to the number of records that it contains or commits. Only data loss requires a
 //! log scan. After a loss, the committed log is truncated to match the new leader, so that later events are evaluated independently
@@ -36,7 +36,7 @@ pub(in crate::check) struct Ledger {
 }
 
 impl Ledger {
-    /// Returns the ledger of a partition, creating the ledger if necessary.
+    /// Returns the state of a partition, creating the state if necessary.
     pub(in crate::check) fn partition_mut(&mut self, partition: TopicPartition) -> &mut PartitionLedger {
         if self.last_changed().is_none_or(|last| last.partition != partition) {
             self.last = *self.indexes.entry(partition).or_insert_with(|| {
@@ -56,7 +56,8 @@ impl Ledger {
         self.partitions.get(self.last)
     }
 
-    /// Returns the ledger of a partition that appears in a change notification. The ledger always exists by then.
+    /// Returns the state of a partition that an `ObservedChange` refers to. The state always exists by the time that the checks are
+    /// notified.
     pub(in crate::check) fn of(&self, partition: TopicPartition) -> &PartitionLedger {
         self.partition(partition).expect("the ledger should contain every partition that appears in a change")
     }
@@ -108,7 +109,8 @@ impl Ledger {
             if ledger.copy(process).is_none() {
                 continue;
             }
-            // This call must come first because it saves the old log, which an acks=all response may still count.
+            // This call must come first because it saves the old log. The leader may still count this replica when it acknowledges
+            // an acks=all request.
             ledger.suspect(process, DiskState::Whole);
             let copy = ledger.copy_mut(process);
             copy.restart(Offset::ZERO);
@@ -172,7 +174,7 @@ pub(in crate::check) struct PartitionLedger {
 }
 
 impl PartitionLedger {
-    /// Creates an empty ledger for a partition.
+    /// Creates the empty state for a partition.
     pub(in crate::check) fn new(partition: TopicPartition) -> Self {
         Self {
             partition,
@@ -198,7 +200,8 @@ impl PartitionLedger {
         Place::new(self.partition, offset)
     }
 
-    /// Returns whether `now` is newer than the known metadata. Always returns false for a deleted partition.
+    /// Returns whether the partition metadata in `now` is newer than the stored metadata. Always returns false for a deleted
+    /// partition.
     pub(in crate::check) fn is_news(&self, now: &PartitionFacts) -> bool {
         !self.is_deleted && self.facts.as_ref().is_none_or(|known| known.partition_epoch < now.partition_epoch)
     }
@@ -302,14 +305,15 @@ impl PartitionLedger {
             }
     }
 
-    /// Returns the first offset below `end` at which `one` has a record that `other` lacks.
+    /// Returns the first offset below `end` at which the log `one` has a record that the log `other` lacks.
     pub(in crate::check) fn first_difference(&self, one: &LogCopy, other: &LogCopy, end: Offset) -> Option<Offset> {
         if one.agreed().min(other.agreed()) >= end {
             return None;
         }
         let last = end.previous()?;
         let chain = |copy: &LogCopy| self.entry(copy, last).map(|entry| entry.chain);
-        // A chain digest covers the whole log up to its record, so a single comparison shows that two logs are equal.
+        // A record's `chain` digest covers the whole log up to that record, so a single comparison shows whether two logs are
+        // equal.
         if chain(one).is_none_or(|chain_of_one| chain(other) == Some(chain_of_one)) {
             return None;
         }
@@ -394,9 +398,9 @@ impl PartitionLedger {
         let (before, after) = (self.candidates(), facts.isr.union(facts.elr));
         for copy in &mut self.copies {
             let ProcessId::Broker(broker) = copy.process else { continue };
-            // A replica that has left the ISR and the eligible leader replicas is checked again, because it can rejoin only with
-            // all committed records. If the replica was already outside both sets, a proposal made before its data loss can still
-            // add it until the broker re-registers (KIP-903).
+            // A replica that has left the ISR and the eligible leader replicas is no longer exempt from checks, because it can
+            // rejoin only with all committed records. If the replica was already outside both sets, it stays exempt until its
+            // broker re-registers (KIP-903). Until then, an ISR proposal from before the data loss can still add the replica.
             let is_released = !after.contains(broker) && (before.contains(broker) || copy.has_registered);
             copy.is_suspect &= !is_released;
         }
@@ -415,8 +419,8 @@ impl PartitionLedger {
         self.newest_leader = None;
     }
 
-    /// Deletes a replica's log. A leader that is unaware of the deletion may still count the replica. The deletion is not data loss
-    /// if the controller no longer considers the replica electable.
+    /// Deletes a replica's log. A leader that is unaware of the deletion may still count the replica as in sync. The deletion is
+    /// not data loss if the controller no longer considers the replica electable.
     pub(in crate::check) fn delete_copy(&mut self, process: ProcessId) {
         self.forget_role(process);
         if !self.is_candidate(process) {
@@ -440,8 +444,8 @@ impl PartitionLedger {
         self.excuse(process);
     }
 
-    /// Allows leaders to count this replica until they learn of its data loss. The exemption covers current leaders and brokers
-    /// that have been elected but do not know it yet.
+    /// Allows leaders to treat this replica as in sync until they learn of its data loss. The exemption covers current leaders and
+    /// brokers that have been elected but do not know it yet.
     fn excuse(&mut self, process: ProcessId) {
         let ProcessId::Broker(broker) = process else { return };
         let epoch = self.facts.as_ref().map_or(self.newest_epoch, |facts| facts.epoch);

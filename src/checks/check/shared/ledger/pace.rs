@@ -5,7 +5,7 @@
 use tribunal_model::ids::Offset;
 use tribunal_model::time::{Duration, Instant};
 
-/// The minimum age of the log end offset that is used for comparing a growing log.
+/// When a log is still growing, replicas are compared against a log end offset that is at least this old.
 const WHILE: Duration = Duration::from_secs(1);
 const TWO_WHILES: Duration = Duration::from_secs(2);
 

@@ -41,7 +41,7 @@ pub(in crate::check) fn key_of(record: &RecordFacts) -> Option<NonZeroU64> {
 }
 
 impl ComparedRecord {
-    /// Creates the entry that follows a log with the chain digest `chain`. The digest of an empty log is 0.
+    /// Creates the entry for a record that is appended to a log whose digest is `chain`. The digest of an empty log is 0.
     pub(super) fn after(chain: u64, batch: &BatchFacts, record: &RecordFacts) -> Self {
         Self {
             key: key_of(record),
@@ -51,7 +51,7 @@ impl ComparedRecord {
         }
     }
 
-    /// Returns the same record as if it followed a log with the chain digest `chain`.
+    /// Returns a copy of this entry with its `chain` digest recomputed for a preceding log whose digest is `chain`.
     pub(super) fn following(self, chain: u64) -> Self {
         let after = Self::unknown(chain, self.epoch, self.digest);
         Self { chain: after.chain, ..self }

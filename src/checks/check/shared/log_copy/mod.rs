@@ -25,7 +25,7 @@ use crate::check::shared::ranges::Ranges;
 use tribunal_model::event::BatchFacts;
 use tribunal_model::ids::{BrokerSet, Digest, LeaderEpoch, Offset, PartitionEpoch, ProcessId, Step};
 
-/// The way in which an append fails to continue from the log end offset.
+/// The reason why an append did not start at the log end offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::check) enum Misfit {
     /// The append left a gap that starts at this offset.
@@ -97,7 +97,8 @@ pub(in crate::check) struct LogCopy {
     pub(in crate::check) disk: DiskState,
     /// The offsets whose records a log cleaner removed but that still count as present.
     pub(in crate::check) gaps: Ranges,
-    /// The end offset (exclusive) of a cleaning in progress, which may have removed more records than were reported.
+    /// The end offset (exclusive) of the range that the log cleaner is currently cleaning. The cleaner may already have removed
+    /// records that no event has reported.
     pub(in crate::check) cleaning_to: Option<Offset>,
     /// The end offset (exclusive) of the prefix that this log shares with the committed log.
     agreed: Offset,
@@ -235,7 +236,7 @@ impl LogCopy {
 
     /// Appends the committed record at `at` if a log cleaner removed that record. Returns whether the record was appended.
     fn fill(&mut self, trunk: &[ComparedRecord], cleaned: &Ranges, at: Offset, written: &mut Written) -> bool {
-        // The missing record is known to be the committed record only while this log matches the committed log.
+        // The missing record can be identified as the committed record only if this log has matched the committed log so far.
         let can = self.tail.is_empty() && self.agreed == at && entry_at(trunk, at).is_some() && cleaned.contains(at);
         if can {
             self.agreed = at.next();
@@ -257,7 +258,7 @@ impl LogCopy {
         self.tail.clear();
         (self.agreed, self.outgrown) = (start, start);
         for entry in own {
-            // A chain digest covers all preceding records, so it must be recomputed for the new prefix.
+            // Each `chain` digest covers all preceding records, so the digest must be recomputed when those records change.
             let next = entry.following(self.last_chain(trunk));
             self.push(trunk, next);
         }
@@ -305,7 +306,7 @@ impl LogCopy {
         }
     }
 
-    /// Advances `agreed` over the part of the tail that now matches the committed log.
+    /// Advances `agreed` past the records at the start of `tail` that now match the committed log.
     pub(in crate::check) fn settle(&mut self, trunk: &[ComparedRecord]) {
         while let Some(next) = self.tail.front() {
             if entry_at(trunk, self.agreed) != Some(*next) {
@@ -316,7 +317,8 @@ impl LogCopy {
         }
     }
 
-    /// Copies the committed records at or after `cut` into the tail, before the committed log is truncated at `cut`.
+    /// Copies the committed records at or after offset `cut` into `tail`. Call this method before the committed log is truncated to
+    /// that offset.
     pub(in crate::check) fn unsettle(&mut self, trunk: &[ComparedRecord], cut: Offset) {
         while self.agreed > cut {
             let Some(last) = self.agreed.previous() else { return };
@@ -326,7 +328,7 @@ impl LogCopy {
         }
     }
 
-    /// Returns the entries of the tail from `from` up to `to` (exclusive).
+    /// Returns the entries in `tail` from offset `from` up to offset `to` (exclusive).
     pub(in crate::check) fn own_entries(&self, from: Offset, to: Offset) -> impl Iterator<Item = ComparedRecord> {
         let skip = usize::try_from(from.since(self.agreed)).unwrap_or(usize::MAX);
         let take = usize::try_from(to.since(from)).unwrap_or(usize::MAX);

@@ -29,19 +29,20 @@ impl LogCopy {
         self.high_watermark = recovery.high_watermark;
         (self.is_offline, self.may_hold_more, self.is_unread) = (false, false, false);
         self.cache = EpochModel::read_back(&recovery.epochs);
-        // A clean shutdown flushes every log before it writes its marker (`LogManager.shutdown`).
+        // A clean shutdown flushes every log before it writes the clean shutdown marker file (`LogManager.shutdown`).
         self.flushed = if recovery.was_clean { self.end() } else { old.flushed.min(self.end()) };
         self.disk = DiskState::Whole;
         self.cleaning_to = None;
         gone
     }
 
-    /// Returns whether an offset may be missing on disk, either because it was already missing or because a cleaning covered it.
+    /// Returns whether an offset may be missing on disk, either because it was already missing or because the log cleaner was
+    /// cleaning that part of the log.
     pub(in crate::check) fn may_lack(&self, offset: Offset) -> bool {
         self.lacked(offset) || self.cleaning_to.is_some_and(|to| offset < to)
     }
 
-    /// Returns whether an offset was already missing from the log or from the most recently truncated tail.
+    /// Returns whether an offset was already missing from the log or from the records that the last truncation removed.
     fn lacked(&self, offset: Offset) -> bool {
         self.gaps.contains(offset) || self.remnants.lacked(offset)
     }

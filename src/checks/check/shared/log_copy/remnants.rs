@@ -16,7 +16,8 @@ pub(super) struct Remnants {
     cut_off: Vec<ComparedRecord>,
     /// The offsets in the truncated tail that a log cleaner had removed.
     cut_off_gaps: Ranges,
-    /// The start offset and records of the deleted log, which a power failure can restore until a new log is created.
+    /// The start offset and records of the deleted log. Until a new log is created, the deleted log can reappear after a power
+    /// failure.
     deleted: Option<(Offset, Vec<ComparedRecord>)>,
     /// The log just before the disk last lost data, stored as the end of the committed prefix and the remaining tail.
     before_loss: Option<(Offset, VecDeque<ComparedRecord>)>,

@@ -104,8 +104,8 @@ impl SharedState {
                 self.groups.leave(event.process);
                 self.quiet.disturb(event.at);
             }
-            // The heartbeat thread leaves the group (KIP-62). The application keeps its partitions until it finds out at its next
-            // poll.
+            // The heartbeat thread leaves the group (KIP-62). The application keeps its partitions until its next poll reveals that
+            // the consumer has left the group.
             ClientFact::PollOverdue { .. } => self.groups.go_silent(event.process),
             _ => {}
         }

@@ -63,7 +63,8 @@ impl SharedState {
         }
         let before = ledger.facts.clone();
         ledger.change(Arc::clone(now));
-        // Do this before notifying the checks, so that they do not report the loss as a violation.
+        // Record that every eligible replica shut down uncleanly before notifying the checks, so that they do not report the loss
+        // as a violation.
         if before.as_ref().is_some_and(|before| is_beyond_promise(before, now, self.unclean_shutdowns)) {
             ledger.lose_candidates();
         }

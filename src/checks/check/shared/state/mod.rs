@@ -79,8 +79,8 @@ impl Listeners<'_> {
     }
 }
 
-/// The time for which members that use the consumer protocol may keep reading a recreated topic by name. This time covers their
-/// next heartbeats and the commits that follow.
+/// How long members that use the consumer protocol may keep reading a recreated topic because they identify it by name. This time
+/// covers the members' next heartbeats and the commits that follow.
 const BY_NAME: Duration = Duration::from_secs(10);
 
 impl SharedState {

@@ -56,7 +56,7 @@ impl SharedState {
                 ledger.forget_role(event.process);
                 ledger.copy_mut(event.process).is_offline = true;
             }
-            // The event changes no state, but a check looks up the partition, so its ledger must exist.
+            // The event changes no state, but a check looks up the partition, so the partition's `PartitionLedger` must exist.
             ReplicaFact::StableOffsetHeld { partition, .. } => {
                 self.ledger.partition_mut(*partition);
             }

@@ -251,8 +251,8 @@ impl StoryContext<'_> {
                     ));
                 }
                 let outlook = match (acks, holders.len()) {
-                    // With acks=0 no acknowledgment carries an offset, so the remaining cases use acks=1, which guarantees only
-                    // that the leader has the record.
+                    // With acks=0, no acknowledgment carries an offset, so the remaining cases use acks=1. That setting guarantees
+                    // only that the leader has the record.
                     (Acks::All, _) => ". Every ISR member has the record, so no clean election can lose it.",
                     (_, 0 | 1) => ". If that replica fails now, the record will be lost.",
                     _ => ".",
@@ -421,7 +421,7 @@ fn named(offset: Offset, keys: Keys, key: Option<&bytes::Bytes>) -> String {
     key.map_or_else(|| offset.to_string(), |key| format!("{offset} ({})", keys.words(key, most(keys))))
 }
 
-/// Returns the maximum displayed length of a key. The decoded keys of internal topics need more room.
+/// Returns the maximum displayed length of a record key. The decoded keys of internal topics need more room.
 fn most(keys: Keys) -> usize {
     match keys {
         Keys::Users => 12,
